@@ -90,7 +90,8 @@ func (w *world) truth(m *machine) machine {
 func (w *world) renewLease(m *machine) (isBack bool) {
 	w.mu.Lock()
 	age := time.Since(m.renewedAt)
-	if !m.reports() || age < renewEvery {
+	renews := m.reports() || m.crashes
+	if !renews || age < renewEvery {
 		w.mu.Unlock()
 		return false
 	}
@@ -172,7 +173,13 @@ func (w *world) isBest(p *corev1.Pod, n *corev1.Node) bool {
 func (w *world) fits(p *corev1.Pod, n *corev1.Node) bool {
 	matches, err := nodeaffinity.GetRequiredNodeAffinity(p).Match(n)
 	w.Must(err)
-	return matches && len(n.Spec.Taints) == 0 && w.hasRoom(n.Name)
+	return matches && w.ailmentOf(p) != findsNoNode && len(n.Spec.Taints) == 0 && w.hasRoom(n.Name)
+}
+
+func (w *world) ailmentOf(p *corev1.Pod) ailment {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.ailments[p.Name]
 }
 
 func (w *world) hasRoom(node string) bool { return len(w.podsOn(node)) < w.machine(node).room }
@@ -224,7 +231,8 @@ func (w *world) runKubelet(m *machine) {
 // runPod starts a pod. As a real kubelet does, it rejects one that does not tolerate a taint of the node.
 func (w *world) runPod(m *machine, listed *corev1.Pod) {
 	running, runs := w.truth(m).processes[listed.UID]
-	if runs && isReady(listed) {
+	staysUnready := w.ailmentOf(listed) == isNeverReady
+	if runs && (isReady(listed) || staysUnready) {
 		return
 	}
 	p := listed.DeepCopy()
@@ -249,8 +257,10 @@ func (w *world) runPod(m *machine, listed *corev1.Pod) {
 				State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}}}}
 		}
 		setCondition(p, corev1.PodScheduled, corev1.ConditionTrue)
-		setCondition(p, corev1.ContainersReady, corev1.ConditionTrue)
-		setCondition(p, corev1.PodReady, corev1.ConditionTrue)
+		if !staysUnready {
+			setCondition(p, corev1.ContainersReady, corev1.ConditionTrue)
+			setCondition(p, corev1.PodReady, corev1.ConditionTrue)
+		}
 	})
 }
 

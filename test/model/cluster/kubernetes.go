@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -122,7 +123,7 @@ func (c *Cluster) SchedulePods(fits func(*corev1.Pod, *corev1.Node) bool) {
 	}
 }
 
-// AttachVolumes attaches the volumes of scheduled pods to their nodes. It detaches all others.
+// AttachVolumes attaches the volumes of scheduled pods to their nodes. It detaches all others that are not mounted.
 func (c *Cluster) AttachVolumes() {
 	volumeOf := map[string]string{}
 	wanted := map[string]storagev1.VolumeAttachmentSpec{}
@@ -135,7 +136,7 @@ func (c *Cluster) AttachVolumes() {
 		}
 	}
 	for _, a := range List(c, &storagev1.VolumeAttachmentList{}).Items {
-		if _, stays := wanted[a.Name]; !stays {
+		if _, stays := wanted[a.Name]; !stays && !c.countsAsMounted(&a) {
 			c.Remove(&a)
 		}
 		delete(wanted, a.Name)
@@ -143,4 +144,15 @@ func (c *Cluster) AttachVolumes() {
 	for name, spec := range wanted {
 		c.Create(&storagev1.VolumeAttachment{ObjectMeta: Named("", name), Spec: spec})
 	}
+}
+
+// countsAsMounted reports whether the Node lists a volume as in use, and is not out of service.
+func (c *Cluster) countsAsMounted(a *storagev1.VolumeAttachment) bool {
+	n := &corev1.Node{ObjectMeta: Named("", a.Spec.NodeName)}
+	c.Get(n)
+	isVolume := func(name corev1.UniqueVolumeName) bool {
+		return strings.HasSuffix(string(name), "^"+*a.Spec.Source.PersistentVolumeName)
+	}
+	isOutOfService := func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeOutOfService }
+	return slices.ContainsFunc(n.Status.VolumesInUse, isVolume) && !slices.ContainsFunc(n.Spec.Taints, isOutOfService)
 }

@@ -52,6 +52,7 @@ func (w *world) checkLaws() {
 	}
 	w.checkGates(seen)
 	w.checkWaits(seen)
+	w.checkWords(seen)
 	if len(w.violations) > 0 {
 		w.T.Fatalf("%s\nafter this story:\n  %s", strings.Join(w.violations, "\n"), w.Story())
 	}

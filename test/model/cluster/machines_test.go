@@ -28,12 +28,23 @@ const (
 	hangs          change = "hangs"
 	thaws          change = "thaws"
 	kubeletDies    change = "loses its kubelet"
+	kubeletCrashes change = "gets a kubelet that renews its Lease and opens its port at each start, and then crashes"
 	kubeletReturns change = "gets its kubelet back"
 	isCutOff       change = "is cut off"
 	isConnected    change = "is connected again"
 	breaks         change = "will not boot again"
 	isRefusedFor   change = "gets a firewall that refuses connections while it is off"
 	deviceStutters change = "gets a fence device that fails at two readings in four"
+)
+
+// ailment is what is wrong with a pod, wherever it runs.
+type ailment string
+
+const (
+	isWell       ailment = "is well"
+	isSilent     ailment = "does not answer"
+	isNeverReady ailment = "does not become Ready after a start"
+	findsNoNode  ailment = "fits on no node"
 )
 
 // bootTakes is the time from power to the kubelet's first report.
@@ -51,10 +62,13 @@ type machine struct {
 	off         bool
 	hung        bool
 	kubeletDead bool
+	crashes     bool
 	cutOff      bool
 	broken      bool
 	refusedFor  bool
 	stutters    bool
+
+	changedAt time.Time
 
 	// boots counts how often it has got power, and poweredAt is when it last did.
 	boots     int
@@ -87,6 +101,7 @@ func (m *machine) reports() bool { return m.answers() && !m.kubeletDead }
 // happen changes a machine. The caller holds the lock.
 func (w *world) happen(m *machine, what change) {
 	w.changedAt = time.Now()
+	m.changedAt = time.Now()
 	switch what {
 	case losesPower:
 		m.off = true
@@ -98,6 +113,9 @@ func (w *world) happen(m *machine, what change) {
 		m.hung = what == hangs
 	case kubeletDies, kubeletReturns:
 		m.kubeletDead = what == kubeletDies
+	case kubeletCrashes:
+		m.kubeletDead = true
+		m.crashes = true
 	case isCutOff, isConnected:
 		m.cutOff = what == isCutOff
 	case breaks:
@@ -217,10 +235,11 @@ func (w *world) answerAt(address string) (says string, refused bool) {
 	case !m.answers():
 		return "", m.off && m.refusedFor
 	case address == m.address:
-		return kubeletSays, m.kubeletDead
+		isStarting := m.crashes && time.Since(m.renewedAt) < time.Second
+		return kubeletSays, m.kubeletDead && !isStarting
 	}
 	for _, p := range m.processes {
-		if p.address == address {
+		if p.address == address && w.ailments[p.pod] != isSilent {
 			return appSays, false
 		}
 	}

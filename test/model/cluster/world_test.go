@@ -55,6 +55,8 @@ type world struct {
 	mu sync.Mutex
 	// machineAt has the machine of each address that a node or a pod has had.
 	machineAt map[string]*machine
+	// ailments are by the name of a pod.
+	ailments map[string]ailment
 	// changedAt is when a machine last changed.
 	changedAt  time.Time
 	violations []string
@@ -72,7 +74,8 @@ func newWorld(t *testing.T, s sequence, random *rand.Rand) *world {
 
 // newEmptyWorld returns one without workloads.
 func newEmptyWorld(t *testing.T, s sequence, random *rand.Rand) *world {
-	w := &world{Cluster: New(t, random), readingTakes: s.readingTakes, unreachable: map[string]bool{}, machineAt: map[string]*machine{}, laws: newLaws()}
+	w := &world{Cluster: New(t, random), readingTakes: s.readingTakes, unreachable: map[string]bool{}, machineAt: map[string]*machine{},
+		ailments: map[string]ailment{}, laws: newLaws()}
 	w.API.OnWrite = w.seeWrite
 	devices := fake.NewWorld()
 	devices.Tap(w.obey)
