@@ -6,6 +6,7 @@ package guardconfig
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -34,8 +35,9 @@ type Reconciler struct {
 	// DeletionGuard is synchronized in every reconcile.
 	DeletionGuard *DeletionGuard
 
-	// ReportRules adds to the status what is known of its rules. It may be nil.
-	ReportRules func(*v1alpha1.GuardConfig)
+	// ReportRules adds to the status what is known of its rules and of the workloads. It may be nil.
+	ReportRules func(context.Context, *v1alpha1.GuardConfig)
+	queue       atomic.Pointer[queue]
 	// lastSpec is the spec of the GuardConfig when it was last read.
 	lastSpec        *v1alpha1.GuardConfigSpec
 	statusWrittenAt evidence.Instant

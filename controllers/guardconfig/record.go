@@ -32,7 +32,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	r.setStatus(s)
 	r.countIncidents(ctx, s)
 	if r.ReportRules != nil {
-		r.ReportRules(&s.config)
+		r.ReportRules(ctx, &s.config)
 	}
 	if equality.Semantic.DeepEqual(*before, s.config.Status) && r.sinceStatusWritten() < writeStatusEvery {
 		return nil

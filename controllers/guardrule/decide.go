@@ -60,12 +60,13 @@ func (s *state) decide() plan {
 			}
 		}
 	}
-	if s.template != nil {
+	if s.isOfUsers {
 		s.planCreations(&p)
 	}
 	return p
 }
 
+// planCreations also counts the workloads that get no app.
 func (s *state) planCreations(p *plan) {
 	taken := map[string]bool{}
 	for i := range s.apps {
@@ -76,6 +77,8 @@ func (s *state) planCreations(p *plan) {
 		case !w.HasDisk() || len(s.appsOf[w]) > 0:
 		case reason != "":
 			p.unguarded[reason]++
+		case s.template == nil:
+			p.unguarded[v1alpha1.UnguardedNoRule]++
 		default:
 			app := s.survey.NewApp(w, w.AppName(guardedapp.RuleSuffix, func(name string) bool { return taken[name] }))
 			taken[app.Name] = true

@@ -27,6 +27,7 @@ type state struct {
 	before    remembered
 	config    v1alpha1.GuardConfig
 	namespace corev1.Namespace
+	isOfUsers bool
 	// template is nil if no rule selects the namespace.
 	template *v1alpha1.AppTemplate
 	survey   *stateful.Survey
@@ -45,7 +46,7 @@ type stray struct {
 	pods []*corev1.Pod
 }
 
-// gather returns nil if rules have nothing to do in the namespace. With an error, a state lacks only what could not be read.
+// gather returns nil if there is nothing to keep or to count in the namespace. With an error, a state lacks only what could not be read.
 func (r *Reconciler) gather(ctx context.Context, namespace string) (*state, error) {
 	s := &state{now: r.Clock.Instant(), before: r.memory.of(namespace)}
 	if err := r.readRule(ctx, r.Client, namespace, s); err != nil {
@@ -56,7 +57,8 @@ func (r *Reconciler) gather(ctx context.Context, namespace string) (*state, erro
 		return nil, err
 	}
 	s.apps = apps.Items
-	if s.template == nil && len(s.appsOfRules()) == 0 {
+	s.isOfUsers = r.isOfUsers(&s.namespace)
+	if !s.isOfUsers && len(s.appsOfRules()) == 0 {
 		return nil, nil
 	}
 	owners := &ownerReader{Reconciler: r, namespace: namespace}

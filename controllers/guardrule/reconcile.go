@@ -8,6 +8,7 @@ package guardrule
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
 	"k8s.io/client-go/tools/events"
@@ -28,6 +29,8 @@ type Reconciler struct {
 	Events events.EventRecorder
 	// OwnNamespaces are Holdfast's.
 	OwnNamespaces []string
+	// OnRecount is called when the number of workloads without an app has changed. It may be nil.
+	OnRecount func()
 
 	owners recent.Answers[readOwner]
 	memory memory
@@ -48,6 +51,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	todo := seen.decide()
 	acted := r.act(ctx, seen, &todo)
 	r.memory.keep(req.Name, todo.remembered)
+	if r.OnRecount != nil && !maps.Equal(seen.before.unguarded, todo.unguarded) {
+		r.OnRecount()
+	}
 	if err := errors.Join(err, acted); err != nil {
 		return ctrl.Result{}, err
 	}

@@ -4,6 +4,7 @@
 package guardrule
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,19 +12,26 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/cluster/selectors"
 )
 
 // kubernetesNamespaces are named one by one, because users have others that begin with kube-. OpenShift reserves its prefix.
 var kubernetesNamespaces = []string{metav1.NamespaceSystem, metav1.NamespacePublic, corev1.NamespaceNodeLease, "openshift"}
 
+// isOfUsers reports whether a Namespace is there for the workloads of users.
+func (r *Reconciler) isOfUsers(ns *corev1.Namespace) bool {
+	ofPlatform := slices.Contains(kubernetesNamespaces, ns.Name) || strings.HasPrefix(ns.Name, "openshift-")
+	return !ofPlatform && !slices.Contains(r.OwnNamespaces, ns.Name) && ns.DeletionTimestamp == nil
+}
+
 // templateFor returns that of the first rule that selects a Namespace, or nil. An invalid rule ends the search, because a later one
 // could lower a mode.
 func (r *Reconciler) templateFor(ns *corev1.Namespace, rules []v1alpha1.GuardRule) *v1alpha1.AppTemplate {
-	ofPlatform := slices.Contains(kubernetesNamespaces, ns.Name) || strings.HasPrefix(ns.Name, "openshift-")
-	if ofPlatform || slices.Contains(r.OwnNamespaces, ns.Name) || ns.DeletionTimestamp != nil {
+	if !r.isOfUsers(ns) {
 		return nil
 	}
 	for i := range rules {
@@ -37,9 +45,13 @@ func (r *Reconciler) templateFor(ns *corev1.Namespace, rules []v1alpha1.GuardRul
 	return nil
 }
 
-// Report sets what the GuardConfig's status says of its rules.
-func (r *Reconciler) Report(config *v1alpha1.GuardConfig) {
+// Report sets what the GuardConfig's status says of the workloads, and of its rules.
+func (r *Reconciler) Report(ctx context.Context, config *v1alpha1.GuardConfig) {
 	config.Status.Unguarded = r.memory.unguarded()
+	var apps v1alpha1.GuardedStatefulAppList
+	if r.Client.List(ctx, &apps, client.UnsafeDisableDeepCopy) == nil { // it fails only while the manager stops
+		config.Status.Workloads = new(guardedapp.Count(apps.Items, config.Status.Unguarded))
+	}
 	if len(config.Spec.Guard) == 0 {
 		meta.RemoveStatusCondition(&config.Status.Conditions, v1alpha1.ConditionRulesValid)
 		return

@@ -30,12 +30,12 @@ import (
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).Named("guardrule").
 		Watches(&v1alpha1.GuardConfig{}, handler.EnqueueRequestsFromMapFunc(r.allNamespaces), builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		Watches(&corev1.Namespace{}, enqueueNamespace()).
-		Watches(&v1alpha1.GuardedStatefulApp{}, enqueueNamespace()).
-		Watches(&appsv1.StatefulSet{}, enqueueNamespace()).
-		Watches(&appsv1.Deployment{}, enqueueNamespace()).
-		Watches(&corev1.Pod{}, enqueueNamespace()).
-		Watches(&corev1.PersistentVolumeClaim{}, enqueueNamespace()).
+		Watches(&corev1.Namespace{}, r.enqueueNamespace()).
+		Watches(&v1alpha1.GuardedStatefulApp{}, r.enqueueNamespace()).
+		Watches(&appsv1.StatefulSet{}, r.enqueueNamespace()).
+		Watches(&appsv1.Deployment{}, r.enqueueNamespace()).
+		Watches(&corev1.Pod{}, r.enqueueNamespace()).
+		Watches(&corev1.PersistentVolumeClaim{}, r.enqueueNamespace()).
 		WithOptions(workers.Several[ctrl.Request]()).
 		Complete(r)
 }
@@ -49,21 +49,28 @@ func (r *Reconciler) allNamespaces(ctx context.Context, _ client.Object) (all []
 	return all
 }
 
-// batchFor lets one reconcile answer the events of a whole installation.
-const batchFor = 500 * time.Millisecond
+// batchFor lets one reconcile answer the events of a whole installation. Without a rule, only the count of workloads waits for it.
+func (r *Reconciler) batchFor(ctx context.Context) time.Duration {
+	var config v1alpha1.GuardConfig
+	_ = r.Client.Get(ctx, client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config, client.UnsafeDisableDeepCopy) // a missing one has no rule
+	if len(config.Spec.Guard) == 0 {
+		return 3 * time.Second
+	}
+	return 500 * time.Millisecond
+}
 
 // enqueueNamespace enqueues that of an object which comes, goes, or changes in a way that matters.
-func enqueueNamespace() handler.EventHandler {
+func (r *Reconciler) enqueueNamespace() handler.EventHandler {
 	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
-	enqueue := func(o client.Object, q queue) {
-		q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Name: cmp.Or(o.GetNamespace(), o.GetName())}}, batchFor)
+	enqueue := func(ctx context.Context, o client.Object, q queue) {
+		q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Name: cmp.Or(o.GetNamespace(), o.GetName())}}, r.batchFor(ctx))
 	}
 	return handler.Funcs{
-		CreateFunc: func(_ context.Context, e event.CreateEvent, q queue) { enqueue(e.Object, q) },
-		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) { enqueue(e.Object, q) },
-		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) {
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { enqueue(ctx, e.Object, q) },
+		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { enqueue(ctx, e.Object, q) },
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
 			if matters(e.ObjectOld, e.ObjectNew) {
-				enqueue(e.ObjectNew, q)
+				enqueue(ctx, e.ObjectNew, q)
 			}
 		},
 	}
