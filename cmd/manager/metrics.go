@@ -26,6 +26,13 @@ func setupMetrics(mgr ctrl.Manager, o options, collector *metrics.Collector) err
 	if _, err := incidents.AddEventHandler(collector.Phases()); err != nil {
 		return err
 	}
+	apps, err := mgr.GetCache().GetInformer(context.Background(), &v1alpha1.GuardedStatefulApp{})
+	if err != nil {
+		return err
+	}
+	if _, err := apps.AddEventHandler(collector.Downtimes()); err != nil {
+		return err
+	}
 	server, err := metricsserver.NewServer(metricsOptions(o), mgr.GetConfig(), mgr.GetHTTPClient())
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -41,19 +42,25 @@ var (
 		"When the leader last verified that the API server enforces Holdfast's admission policies. It tests that every five minutes.")
 	configCondition = describe("config_condition", "Always 1. There is a series for each condition of the GuardConfig.", "condition", "status", "reason")
 
-	heldPods               = describe("held_pods", "The number of the app's pods that are held.", "namespace", "app")
-	heldPodsDown           = describe("held_pods_down", "The number of held pods that fail their probes.", "namespace", "app")
+	workloads              = describe("workloads", "The number of stateful workloads whose state is Guarded, Observed or Unguarded.", "state")
+	workloadsWouldFailOver = describe("workloads_would_fail_over", "The number of guarded workloads with the forecast Moves.")
+	workloadsDown          = describe("workloads_down", "The number of guarded or observed workloads of which fewer pods serve than usual.")
+
+	heldPods = describe("held_pods", "The number of the app's pods that are held on the node. An app without any has one series, without a node.",
+		"namespace", "app", "node")
+	heldPodsDown           = describe("held_pods_down", "The number of held pods that fail their probes.", "namespace", "app", "node")
 	heldPodsWithoutTraffic = describe("held_pods_without_traffic",
-		"The number of held pods that pass their probes but are out of their Services. Absent if there are none.", "namespace", "app")
+		"The number of held pods that pass their probes but are out of their Services. Absent if there are none.", "namespace", "app", "node")
 	podsCannotEnd = describe("pods_cannot_end",
 		"The number of the app's pods that have outlasted their grace period, or wait for a volume that another node fails to unmount. "+
-			"Absent if there are none.", "namespace", "app")
+			"Absent if there are none.", "namespace", "app", "node")
 	dryRunsRefused = describe("dry_runs_refused",
 		"1 while the app has the finding WriteRefused, because the API server refuses a write of its failover. Absent otherwise.",
 		"namespace", "app", "mode")
 	appCondition = describe("app_condition",
-		"Always 1. There is a series for each condition of the app. An app that has no status yet has Protected with the status Unknown.",
-		"namespace", "app", "mode", "condition", "status", "reason")
+		"Always 1. There is a series for each condition of the app. An app that has no status yet has Protected with the status Unknown. "+
+			"Only ApplicationHealthy has a node, which is that of the first pod that does not pass its probes.",
+		"namespace", "app", "mode", "condition", "status", "reason", "node")
 	ifHostDies = describe("if_host_dies",
 		"Always 1. The outcome says what would happen to the app if the worst of its nodes died now: Moves, RestartsInPlace or StaysHeld. "+
 			"The label only_if_hung is true if StaysHeld does not hold for a loss of power, and is empty otherwise.",
@@ -104,6 +111,7 @@ type Collector struct {
 	since        atomic.Pointer[time.Time]
 	phases       *prometheus.HistogramVec
 	failedWrites *prometheus.CounterVec
+	downtimes    downtimes
 }
 
 // UnreachableHosts returns the hosts that do not answer this replica, and the number of hosts that were probed.
@@ -119,7 +127,8 @@ func New(cluster client.Reader, now clock.PassiveClock, unreachable UnreachableH
 		Name: "holdfast_failed_writes_total",
 		Help: "A counter, on the leader, of the writes for a node or its pods that the API server has refused or not answered.",
 	}, []string{"action"})
-	return &Collector{cluster: cluster, clock: now, unreachable: unreachable, phases: phases, failedWrites: failedWrites}
+	return &Collector{cluster: cluster, clock: now, unreachable: unreachable, phases: phases, failedWrites: failedWrites,
+		downtimes: downtimes{byApp: map[types.UID]downtime{}}}
 }
 
 // CountFailedWrite counts one try of an action that the API server has refused or not answered.
@@ -164,6 +173,9 @@ func (c *Collector) Collect(to chan<- prometheus.Metric) {
 	if err != nil {
 		ctrl.Log.WithName("metrics").Error(err, "Cannot read the cache, most metrics are missing from this scrape")
 		return
+	}
+	if since != nil {
+		c.collectDowntimes(to, seen.guardedApps.Items)
 	}
 	seen.config(send, c.clock.Now())
 	seen.apps(send)

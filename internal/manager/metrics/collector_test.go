@@ -67,7 +67,9 @@ func cluster() []client.Object {
 			IfHostDies:     &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Reason: "NoContrast", OnlyIfHung: true},
 			IfHostGoesDark: &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Reason: v1alpha1.ReasonNoMethod, Step: "AddWatchdog"},
 			Findings:       []v1alpha1.Finding{{Reason: v1alpha1.ReasonPodCannotEnd}, {Reason: v1alpha1.ReasonWriteRefused}},
-			Members:        []v1alpha1.Member{{Pod: "ledger-0", Held: "host-3-a-1"}, {Pod: "ledger-1", Healthy: "False"}, {Pod: "ledger-2", Held: "host-3-a-1", Healthy: "False"}}}},
+			Host:           "host-3", DownSince: new(metav1.NewMicroTime(now)),
+			Members: []v1alpha1.Member{{Pod: "ledger-0", Host: "host-3", Held: "host-3-a-1"}, {Pod: "ledger-1", Host: "host-1", Healthy: "False"},
+				{Pod: "ledger-2", Host: "host-3", Held: "host-3-a-1", Healthy: "False"}}}},
 		&v1alpha1.GuardedStatefulApp{ObjectMeta: in("shop", "queue")},
 		&v1alpha1.FencingProfile{ObjectMeta: named("rack"), Status: v1alpha1.FencingProfileStatus{DrillFailedAt: at(time.Hour), Readiness: []v1alpha1.HostReadiness{
 			{NodeName: "host-1", Ready: "True"}, {NodeName: "host-2", Ready: "False"}, {NodeName: "host-9", Ready: "True"}}}},

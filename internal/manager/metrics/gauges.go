@@ -6,16 +6,16 @@ package metrics
 import (
 	"time"
 
-	"github.com/holdfast-dev/holdfast/engine/report"
-
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/internal/cluster/defences"
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 )
 
 // openSteps are the steps of open incidents.
@@ -36,6 +36,12 @@ func (o *objects) config(send sender, now time.Time) {
 	for _, c := range config.Status.Conditions {
 		send(configCondition, 1, c.Type, string(c.Status), c.Reason)
 	}
+	counts := guardedapp.Count(o.guardedApps.Items, config.Status.Unguarded)
+	send(workloads, float64(counts.Guarded), "Guarded")
+	send(workloads, float64(counts.Observed), "Observed")
+	send(workloads, float64(counts.Unguarded), "Unguarded")
+	send(workloadsWouldFailOver, float64(counts.WouldFailOver))
+	send(workloadsDown, float64(counts.Down))
 	send(lastObserved, timestamp(config.Status.LastObserved))
 	send(policiesProven, timestamp(config.Status.PoliciesProvenAt))
 }
@@ -44,24 +50,7 @@ func (o *objects) apps(send sender) {
 	for i := range o.guardedApps.Items {
 		app := &o.guardedApps.Items[i]
 		sendConditions(send, app)
-		held, down, withheld := 0, 0, 0
-		for _, m := range app.Status.Members {
-			if m.Held == "" {
-				continue
-			}
-			held++
-			if m.Traffic == v1alpha1.TrafficWithheld {
-				withheld++
-			}
-			if m.Healthy == evidence.ServingNo.String() {
-				down++
-			}
-		}
-		send(heldPods, float64(held), app.Namespace, app.Name)
-		send(heldPodsDown, float64(down), app.Namespace, app.Name)
-		if withheld > 0 {
-			send(heldPodsWithoutTraffic, float64(withheld), app.Namespace, app.Name)
-		}
+		sendHeldPods(send, app)
 		if f := app.Status.IfHostDies; f != nil {
 			onlyIfHung := "" // Prometheus drops an empty label
 			if f.OnlyIfHung {
@@ -82,7 +71,7 @@ func (o *objects) apps(send sender) {
 			}
 		}
 		if stuck > 0 {
-			send(podsCannotEnd, float64(stuck), app.Namespace, app.Name)
+			send(podsCannotEnd, float64(stuck), app.Namespace, app.Name, app.Status.Host)
 		}
 	}
 }
@@ -94,7 +83,46 @@ func sendConditions(send sender, app *v1alpha1.GuardedStatefulApp) {
 		conditions = []metav1.Condition{{Type: v1alpha1.ConditionProtected, Status: metav1.ConditionUnknown, Reason: v1alpha1.ReasonPending}}
 	}
 	for _, c := range conditions {
-		send(appCondition, 1, app.Namespace, app.Name, string(app.Spec.Mode), c.Type, string(c.Status), c.Reason)
+		node := ""
+		if c.Type == v1alpha1.ConditionApplicationHealthy {
+			node = nodeOfUnhealthy(app)
+		}
+		send(appCondition, 1, app.Namespace, app.Name, string(app.Spec.Mode), c.Type, string(c.Status), c.Reason, node)
+	}
+}
+
+// nodeOfUnhealthy is empty if each pod that has a node passes its probes.
+func nodeOfUnhealthy(app *v1alpha1.GuardedStatefulApp) string {
+	for _, m := range app.Status.Members {
+		if m.Healthy != evidence.ServingYes.String() && m.Host != "" {
+			return m.Host
+		}
+	}
+	return ""
+}
+
+func sendHeldPods(send sender, app *v1alpha1.GuardedStatefulApp) {
+	type counts struct{ held, down, withheld float64 }
+	byNode := map[string]counts{}
+	for _, m := range app.Status.Members {
+		if m.Held == "" {
+			continue
+		}
+		n := byNode[m.Host]
+		n.held++
+		n.down += boolValue(m.Healthy == evidence.ServingNo.String())
+		n.withheld += boolValue(m.Traffic == v1alpha1.TrafficWithheld)
+		byNode[m.Host] = n
+	}
+	if len(byNode) == 0 {
+		byNode[""] = counts{}
+	}
+	for node, n := range byNode {
+		send(heldPods, n.held, app.Namespace, app.Name, node)
+		send(heldPodsDown, n.down, app.Namespace, app.Name, node)
+		if n.withheld > 0 {
+			send(heldPodsWithoutTraffic, n.withheld, app.Namespace, app.Name, node)
+		}
 	}
 }
 
