@@ -31,31 +31,31 @@ spec:
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastnobodylooks
     # Is an application affected now? Possibly.
     - alert: HoldfastPodHeld
-      expr: max by (namespace, app) (holdfast_held_pods) > 0
+      expr: sum by (node) (max by (node, namespace, app) (holdfast_held_pods)) > 0
       for: 15m
       labels: {severity: warning}
       annotations:
-        summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} have been held for 15 minutes.
-        description: Their node is in trouble, and nothing proves that they have stopped. {{ $value }} are held. To see what to do, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
+        summary: Pods on node {{ $labels.node }} have been held for 15 minutes.
+        description: The node is in trouble, and nothing proves that they have stopped. {{ $value }} are held. To see what to do, run kubectl get hi -o wide
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpodheld
     # Is an application affected now? Yes.
     - alert: HoldfastHeldPodDown
       # A lost node is fenced within this time.
-      expr: max by (namespace, app) (holdfast_held_pods_down) > 0
+      expr: max by (namespace, app, node) (holdfast_held_pods_down) > 0
       for: 2m
       labels: {severity: critical}
       annotations:
-        summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held, and do not serve.
+        summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held on node {{ $labels.node }}, and do not serve.
         description: They neither serve nor move to another node. {{ $value }} are down. To see what to do, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpoddown
     # Is an application affected now? Yes.
     - alert: HoldfastHeldPodWithoutTraffic
-      expr: max by (namespace, app) (holdfast_held_pods_without_traffic) > 0
+      expr: max by (namespace, app, node) (holdfast_held_pods_without_traffic) > 0
       for: 1m
       labels: {severity: critical}
       annotations:
         summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held, and get no traffic although they answer.
-        description: The kubelet of their node does not report. To see what to do, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
+        description: The kubelet of {{ $labels.node }} does not report. To see what to do, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpodwithouttraffic
     # Is an application affected now? Only if a node fails.
     - alert: HoldfastAppNotProtected
@@ -70,7 +70,7 @@ spec:
     - alert: HoldfastAppNotHealthy
       # An app that is scaled to zero is Ready. HoldfastAppNotProtected has the app whose workload is gone.
       expr: >-
-        max by (namespace, app) (holdfast_app_condition{mode="Enforce",condition="ApplicationHealthy",status!="True"})
+        max by (namespace, app, node) (holdfast_app_condition{mode="Enforce",condition="ApplicationHealthy",status!="True"})
         unless on (namespace, app) holdfast_app_condition{condition="Ready",status="True"}
         unless on (namespace, app) holdfast_app_condition{condition="Accepted",reason="WorkloadMissing"}
       for: 10m
@@ -82,7 +82,12 @@ spec:
     # Is an application affected now? Only if a node fails.
     - alert: HoldfastAppWouldStayDown
       # Maintenance, action Hold and a manual approval are somebody's choice.
-      expr: max by (namespace, app, reason, only_if_hung) (holdfast_if_host_dies{mode="Enforce",outcome="StaysHeld",reason!~"Maintenance|ActionHold|AwaitingApproval"}) > 0
+      # A forecast that has got worse beside a new incident counts only after half an hour, and so fires within the hour.
+      expr: >-
+        max by (namespace, app, reason, only_if_hung) (holdfast_if_host_dies{mode="Enforce",outcome="StaysHeld",reason!~"Maintenance|ActionHold|AwaitingApproval"}) > 0
+        unless on (namespace, app) (
+        max_over_time(holdfast_if_host_dies{outcome!="StaysHeld"}[30m])
+        and on () (max_over_time(holdfast_host_verdict[5m]) unless on (incident) holdfast_host_verdict offset 30m))
       for: 30m
       labels: {severity: warning}
       annotations:
@@ -131,7 +136,7 @@ spec:
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/blocked.md#{{ $labels.reason | toLower }}
     # Is an application affected now? Yes.
     - alert: HoldfastPodCannotEnd
-      expr: max by (namespace, app) (holdfast_pods_cannot_end) > 0
+      expr: max by (namespace, app, node) (holdfast_pods_cannot_end) > 0
       for: 2m
       labels: {severity: critical}
       annotations:

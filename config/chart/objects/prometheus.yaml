@@ -52,13 +52,11 @@ spec:
         severity: critical
     - alert: HoldfastPodHeld
       annotations:
-        description: Their node is in trouble, and nothing proves that they have stopped.
-          {{ $value }} are held. To see what to do, run kubectl describe gsa {{ $labels.app
-          }} -n {{ $labels.namespace }}
+        description: The node is in trouble, and nothing proves that they have stopped.
+          {{ $value }} are held. To see what to do, run kubectl get hi -o wide
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpodheld
-        summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} have been held
-          for 15 minutes.
-      expr: max by (namespace, app) (holdfast_held_pods) > 0
+        summary: Pods on node {{ $labels.node }} have been held for 15 minutes.
+      expr: sum by (node) (max by (node, namespace, app) (holdfast_held_pods)) > 0
       for: 15m
       labels:
         severity: warning
@@ -68,20 +66,21 @@ spec:
           down. To see what to do, run kubectl describe gsa {{ $labels.app }} -n {{
           $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpoddown
-        summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held, and do
-          not serve.
-      expr: max by (namespace, app) (holdfast_held_pods_down) > 0
+        summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held on node
+          {{ $labels.node }}, and do not serve.
+      expr: max by (namespace, app, node) (holdfast_held_pods_down) > 0
       for: 2m
       labels:
         severity: critical
     - alert: HoldfastHeldPodWithoutTraffic
       annotations:
-        description: The kubelet of their node does not report. To see what to do,
-          run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
+        description: The kubelet of {{ $labels.node }} does not report. To see what
+          to do, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace
+          }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpodwithouttraffic
         summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held, and get
           no traffic although they answer.
-      expr: max by (namespace, app) (holdfast_held_pods_without_traffic) > 0
+      expr: max by (namespace, app, node) (holdfast_held_pods_without_traffic) > 0
       for: 1m
       labels:
         severity: critical
@@ -105,7 +104,7 @@ spec:
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappnothealthy
         summary: App {{ $labels.namespace }}/{{ $labels.app }} has not been healthy
           for ten minutes.
-      expr: max by (namespace, app) (holdfast_app_condition{mode="Enforce",condition="ApplicationHealthy",status!="True"})
+      expr: max by (namespace, app, node) (holdfast_app_condition{mode="Enforce",condition="ApplicationHealthy",status!="True"})
         unless on (namespace, app) holdfast_app_condition{condition="Ready",status="True"}
         unless on (namespace, app) holdfast_app_condition{condition="Accepted",reason="WorkloadMissing"}
       for: 10m
@@ -121,7 +120,9 @@ spec:
           $labels.reason }}). {{- if $labels.only_if_hung }} This does not hold for
           a loss of power.{{ end }}
       expr: max by (namespace, app, reason, only_if_hung) (holdfast_if_host_dies{mode="Enforce",outcome="StaysHeld",reason!~"Maintenance|ActionHold|AwaitingApproval"})
-        > 0
+        > 0 unless on (namespace, app) ( max_over_time(holdfast_if_host_dies{outcome!="StaysHeld"}[30m])
+        and on () (max_over_time(holdfast_host_verdict[5m]) unless on (incident) holdfast_host_verdict
+        offset 30m))
       for: 30m
       labels:
         severity: warning
@@ -179,7 +180,7 @@ spec:
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpodcannotend
         summary: A pod of {{ $labels.namespace }}/{{ $labels.app }} cannot leave its
           node.
-      expr: max by (namespace, app) (holdfast_pods_cannot_end) > 0
+      expr: max by (namespace, app, node) (holdfast_pods_cannot_end) > 0
       for: 2m
       labels:
         severity: critical

@@ -110,9 +110,9 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 
 func TestAlertsAboutAnAppOrAnIncidentEndWithItsStatus(t *testing.T) {
 	for about, command := range map[string]string{
-		`by \([^)]*\bapp\b`:                                  "kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}",
-		`by \([^)]*\bincident\b`:                             "kubectl describe hi {{ $labels.incident }}",
-		`holdfast_open_incidents|holdfast_fence_budget_used`: "kubectl get hi -o wide",
+		`^max by \([^)]*\bapp\b`:                      "kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}",
+		`by \([^)]*\bincident\b`:                      "kubectl describe hi {{ $labels.incident }}",
+		`^sum by \(node\)|holdfast_fence_budget_used`: "kubectl get hi -o wide",
 	} {
 		isAbout, found := regexp.MustCompile(about), false
 		for _, r := range installed(t).Groups[0].Rules {
