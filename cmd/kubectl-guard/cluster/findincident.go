@@ -10,10 +10,18 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
+// NeedIncidents returns an error if the caller may not read incidents.
+func (s *State) NeedIncidents() error {
+	if s.MayRead("HostIncidents") {
+		return nil
+	}
+	return Problemf(CodeForbidden, "you may not list HostIncidents: ask an administrator for the ClusterRole holdfast-view in the whole cluster")
+}
+
 // FindIncident returns the incident of a name, or the newest one of the host or app of that name.
 func (s *State) FindIncident(name string) (*v1alpha1.HostIncident, error) {
-	if !s.MayRead("HostIncidents") {
-		return nil, Problemf(CodeForbidden, "you may not list HostIncidents: ask an administrator for the ClusterRole holdfast-view in the whole cluster")
+	if err := s.NeedIncidents(); err != nil {
+		return nil, err
 	}
 	subject, err := s.Find(name)
 	if err != nil {

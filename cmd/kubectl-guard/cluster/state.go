@@ -27,6 +27,9 @@ type State struct {
 	Profiles            []v1alpha1.FencingProfile
 	// Config is nil if it does not exist or could not be read.
 	Config *v1alpha1.GuardConfig
+	// Unguarded counts the workloads without an app, if KnowsUnguarded.
+	Unguarded      []v1alpha1.Unguarded
+	KnowsUnguarded bool
 	// NoLeader is true if the managers' Lease shows that none of them leads.
 	NoLeader bool
 	// Maintenance has for each Node the value of its annotation, where there is one.
@@ -70,6 +73,9 @@ func (c *Cluster) Read(ctx context.Context) (*State, error) {
 	s.Profiles = profiles.Items
 	if len(configs.Items) > 0 {
 		s.Config = &configs.Items[0]
+	}
+	if s.Config != nil && s.Config.Status.Workloads != nil && s.Namespace == "" {
+		s.Unguarded, s.KnowsUnguarded = s.Config.Status.Unguarded, true
 	}
 	for _, node := range nodes.Items {
 		if value := node.Annotations[v1alpha1.AnnotationMaintenance]; value != "" {

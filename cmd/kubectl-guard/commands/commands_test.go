@@ -109,14 +109,14 @@ func (b *bench) forbid(resources ...string) {
 
 func TestStatus(t *testing.T) {
 	b := newBench(t, "kubelet dies")
-	b.expect(0, "status", "Held: 1 pod", "node-3 is KubeletDown, for 5m", "held  shop/orders-db-0", "why   the kubelet does not report", "next  shop/orders-db-0 serves, but node-3", "explain node-3-2f0b7f6e-1",
+	b.expect(0, "status -o wide", "1 stateful workload: 1 guarded", "Held: 1 pod", "node-3 is KubeletDown, for 5m", "held  shop/orders-db-0", "why   the kubelet does not report", "next  shop/orders-db-0 serves, but node-3", "explain node-3-2f0b7f6e-1",
 		"shop/orders-db", "1/1", "Moves", "shop/orders-db-0: the pod serves on another node within 2m49s")
-	b.expect(0, "status -n other", "Nothing is held", "nothing is guarded")
+	b.expect(0, "status -n other", "0 stateful workloads in other", "kubectl guard scan")
 }
 
 func TestStatusCheck(t *testing.T) {
 	b := newBench(t)
-	b.expect(0, "status --check", "Nothing is held")
+	b.expect(0, "status --check", "1 would fail over. 0 down.")
 	b.now = b.now.Add(12 * time.Minute)
 	b.expect(0, "status", "no manager has reported")
 	b.expect(cluster.CodeCheckFailed, "status --check", "the check has failed: no manager has reported for 12m")
@@ -125,7 +125,7 @@ func TestStatusCheck(t *testing.T) {
 func TestStatusIsOldWithoutManager(t *testing.T) {
 	b := newBench(t, "kubelet dies")
 	b.now = b.now.Add(12 * time.Minute)
-	b.expect(0, "status", "no manager has reported for 12m", "node-3 is KubeletDown, for 17m (not updated for 12m)", "OLD", "12m", "nothing moves until a manager runs")
+	b.expect(0, "status -o wide", "no manager has reported for 12m", "node-3 is KubeletDown, for 17m (not updated for 12m)", "OLD", "12m", "nothing moves until a manager runs")
 }
 
 func TestStatusKnowsFromLeaseThatNobodyLeads(t *testing.T) {
@@ -145,7 +145,7 @@ func TestStatusKnowsFromLeaseThatNobodyLeads(t *testing.T) {
 			if err := b.client.Create(t.Context(), lease); err != nil {
 				t.Fatal(err)
 			}
-			b.expect(0, "status", c.want...)
+			b.expect(0, "status -o wide", c.want...)
 		})
 	}
 }

@@ -13,8 +13,8 @@ import (
 func newExplain(sh *shell) *cobra.Command {
 	return sh.newView(&cobra.Command{
 		Use:   "explain APP | NODE | INCIDENT",
-		Short: "Say why pods are held, on what evidence, and what you can do",
-		Long: `Say why pods are held, on what evidence, and what you can do.
+		Short: "Say why pods are held, and what you can do",
+		Long: `Say why pods are held, and what you can do. With -o wide, also list each pod, the evidence, the rules and the settings.
 
 Names come from kubectl guard status. APP may be NAMESPACE/APP, and NODE may be node/NODE.`,
 		Example:           "  kubectl guard explain orders-db\n  kubectl guard explain node-3",
@@ -27,7 +27,7 @@ Names come from kubectl guard status. APP may be NAMESPACE/APP, and NODE may be 
 		}
 		explanation := show.Explain(state, subject)
 		return out.print(sh, explanation, func(p *show.Page) { explanation.Print(p, state) })
-	})
+	}, wide)
 }
 
 // everyName returns what explain accepts.

@@ -16,7 +16,7 @@ func TestExplain(t *testing.T) {
 	incident := []string{"node-3 is KubeletDown: its kubelet does not report", "held      shop/orders-db-0", "since     5m ago", "why       the kubelet does not report", "rule      WriterAnswers",
 		"next      shop/orders-db-0 serves, but node-3", "What you can do", "- Restart the node's kubelet", "Do not delete the pods by force", "Evidence", "Lease", "Userspace", "Power bmc", "identity Matches"}
 	for _, name := range []string{"node-3-2f0b7f6e-1", "node-3", "node/node-3", "orders-db", "shop/orders-db"} {
-		b.expect(0, "explain "+name, incident...)
+		b.expect(0, "explain -o wide "+name, incident...)
 	}
 	b.expect(0, "explain node-4", "Node node-4", "if it died", "no guarded pod is known on it")
 	b.expect(0, "explain orders-db -o json", `"rule": "WriterAnswers"`)

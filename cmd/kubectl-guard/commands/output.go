@@ -26,7 +26,7 @@ type output struct {
 
 func addOutput(cmd *cobra.Command, more ...string) *output {
 	o := &output{allowed: append([]string{"json", "yaml"}, more...)}
-	cmd.Flags().StringVarP(&o.format, "output", "o", "", "instead of text: "+strings.Join(o.allowed, " or "))
+	cmd.Flags().StringVarP(&o.format, "output", "o", "", "the format: "+strings.Join(o.allowed, " or "))
 	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(o.allowed, cobra.ShellCompDirectiveNoFileComp)) // it fails only without the flag
 	return o
 }
@@ -65,15 +65,22 @@ func (o *output) print(sh *shell, view any, text func(*show.Page)) error {
 	case "yaml":
 		content, err = yaml.Marshal(view)
 	default:
-		page := show.Page{Colour: isTerminal(sh.Out) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"}
-		text(&page)
-		_, err = page.WriteTo(sh.Out)
-		return err
+		return sh.printPage(o.format == wide, text)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", o.format, err)
 	}
 	_, err = sh.Out.Write(content)
+	return err
+}
+
+// wide is the format of a text with all its details.
+const wide = "wide"
+
+func (sh *shell) printPage(isWide bool, text func(*show.Page)) error {
+	page := show.Page{Wide: isWide, Colour: isTerminal(sh.Out) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"}
+	text(&page)
+	_, err := page.WriteTo(sh.Out)
 	return err
 }
 

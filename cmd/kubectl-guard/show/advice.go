@@ -35,16 +35,20 @@ func stepsOf(h *v1alpha1.HostIncident) []v1alpha1.HelpStep {
 	}
 	var steps []v1alpha1.HelpStep
 	for _, step := range h.Status.Steps {
-		steps = append(steps, v1alpha1.HelpStep{Kind: step.Kind, Target: step.Target, Text: step.Text, Command: cmp.Or(attestCommand(h, step), step.Command)})
+		steps = append(steps, v1alpha1.HelpStep{Kind: step.Kind, Target: step.Target, Text: step.Text, Command: cmp.Or(ownCommand(h, step), step.Command)})
 	}
 	return steps
 }
 
-// attestCommand returns the plugin's own form of an attesting step. It is empty for any other, and if an older manager has left
+// ownCommand returns the plugin's own form of a step's command. It is empty if there is none, and if an older manager has left
 // out its target.
-func attestCommand(h *v1alpha1.HostIncident, step v1alpha1.HelpStep) string {
+func ownCommand(h *v1alpha1.HostIncident, step v1alpha1.HelpStep) string {
 	var flags string
 	switch kind := advice.RemedyKind(step.Kind); {
+	case kind == advice.DoApprove:
+		return "kubectl guard approve " + report.Word(h.Name)
+	case kind == advice.DoEndMaintenance:
+		return "kubectl guard maintenance " + report.Word(h.Spec.NodeName) + " --end"
 	case kind == advice.DoAttestRemoval:
 		flags = " --machine-removed"
 	case kind == advice.DoConfirmOff && step.Target != "":

@@ -4,20 +4,15 @@
 package show
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-
-	"github.com/holdfast-dev/holdfast/engine/journal"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/engine/journal"
 )
 
 // Explanation is what `kubectl guard explain` shows of an app, a host or an incident.
@@ -99,7 +94,7 @@ func Explain(s *cluster.State, of cluster.Subject) Explanation {
 			}
 		}
 	default:
-		out.Host = &HostState{IfDark: ifDark(s, of.Host), Host: describeHost(s, of.Host), Past: []string{}, Drill: drillOf(s, of.Host)}
+		out.Host = &HostState{IfDark: ifDark(s, of.Host, inFull), Host: describeHost(s, of.Host), Past: []string{}, Drill: drillOf(s, of.Host)}
 		for _, app := range s.AppsOn(of.Host) {
 			if c := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionApplicationHealthy); c != nil && c.Status == metav1.ConditionFalse {
 				out.Host.Problems = append(out.Host.Problems, Problem{nameOf(app), c.Reason, c.Message})
@@ -182,7 +177,7 @@ func explainApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) *AppState {
 		out.Forecast = f.Host + ": " + DescribeForecast(s, app, f)
 	}
 	if f := app.Status.IfHostGoesDark; f != nil {
-		out.IfDark = f.Host + ": " + describeDark(s, app, f)
+		out.IfDark = f.Host + ": " + withRemedy(s, app, f)
 	}
 	goodIfTrue := []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected, v1alpha1.ConditionApplicationHealthy, v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable}
 	goodIfFalse := []string{v1alpha1.ConditionReconciling} // Stalled and Conflicted repeat the message of Accepted
@@ -195,134 +190,4 @@ func explainApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) *AppState {
 		}
 	}
 	return out
-}
-
-// Print writes the explanation as text.
-func (e Explanation) Print(p *Page, s *cluster.State) {
-	for _, w := range e.Warnings {
-		p.Warn(w)
-	}
-	for _, i := range e.Incidents {
-		i.print(p, s)
-	}
-	if e.App != nil {
-		e.App.print(p, s, len(e.Incidents) == 0)
-	}
-	if e.Host != nil {
-		e.Host.print(p)
-	}
-}
-
-func (i Incident) print(p *Page, s *cluster.State) {
-	over := v1alpha1.IncidentStep(i.Step).Over()
-	head := fmt.Sprintf("%s is %s", i.Host, i.Verdict)
-	if over {
-		head = fmt.Sprintf("The incident of %s is over (%s)", i.Host, i.Step)
-	} else if means := cmp.Or(i.Means, meanings[i.Verdict]); means != "" {
-		head += ": " + means
-	}
-	p.Title(head)
-	rows := [][2]string{{"held", strings.Join(i.Held, ", ")}, {"why", i.Why}, {"rule", i.Rule}, {"proof", i.Proof}, {"doing", i.Doing}, {"next", i.Next}, {"step", i.Step}, {"incident", i.Incident}}
-	if over {
-		rows = [][2]string{{"what", i.Summary}, {"ended", i.Why}, {"rule", i.Rule}, {"next", i.Next}, {"incident", i.Incident}, {"history", "kubectl guard timeline " + i.Incident}}
-	}
-	if i.Since != nil {
-		rows = slices.Insert(rows, 1, [2]string{"since", s.Age(*i.Since) + " ago"})
-	}
-	if i.StaleFor != "" {
-		rows = append(rows, [2]string{"old", "not updated for " + i.StaleFor})
-	}
-	p.pairs(rows)
-	printProblems(p, i.Warnings)
-	if len(i.Help) > 0 {
-		p.Title("What you can do")
-	}
-	for _, step := range i.Steps {
-		p.Line("  - %s", step.Text)
-		if step.Command != "" {
-			p.Line("      %s", step.Command)
-		}
-	}
-	if len(i.Held) > 0 {
-		p.Line("  Do not delete the pods by force, nor the Node: two pods could then write to one volume.")
-	}
-	printInEnforce(p, i.InEnforce)
-	printEvidence(p, s, i.Evidence)
-	i.printReasons(p)
-}
-
-func (i Incident) printReasons(p *Page) {
-	var rows [][]string
-	for _, f := range i.Others {
-		rows = append(rows, []string{f.Rule, f.Says, f.Because})
-	}
-	if len(rows) > 0 {
-		p.Title("Other rules that apply")
-		p.Table([]string{"RULE", "VERDICT", "BECAUSE"}, rows)
-	}
-	rows = nil
-	for _, d := range i.Settings {
-		rows = append(rows, []string{d.Setting, d.Value, strings.Join(d.By, ", ")})
-	}
-	if len(rows) > 0 {
-		p.Title("Settings for this node, and who asks for them")
-		p.Table([]string{"SETTING", "VALUE", "BY"}, rows)
-	}
-}
-
-func printEvidence(p *Page, s *cluster.State, evidence []v1alpha1.EvidenceRecord) {
-	if len(evidence) == 0 {
-		return
-	}
-	p.Title("Evidence")
-	var rows [][]string
-	for _, e := range evidence {
-		rank := e.Rank
-		if rank == "None" {
-			rank = ""
-		}
-		rows = append(rows, []string{e.Source, s.Age(e.ObservedAt), rank, e.Reading})
-	}
-	p.Table([]string{"SOURCE", "AGE", "LAST SHOWED", "READING"}, rows)
-}
-
-// withItsDevice names the line for a dark host. It continues the line "if it died".
-const withItsDevice = "with its BMC"
-
-func (a AppState) print(p *Page, s *cluster.State, alone bool) {
-	p.Title("App " + a.Name)
-	p.pairs([][2]string{{"verdict", cmp.Or(a.Verdict, "none")}, {"healthy", a.Healthy}, {"held", Plural(a.Held, "pod")}, {"mode", a.Mode}, {"if it died", a.Forecast},
-		{withItsDevice, a.IfDark}, {"old", a.StaleFor}})
-	printProblems(p, a.Problems)
-	for _, f := range a.Findings {
-		p.Line("  - %s: %s", f.Reason, f.Message)
-		if f.Fix != "" {
-			p.Line("      %s", f.Fix)
-		}
-	}
-	if alone { // otherwise the incident has it
-		printEvidence(p, s, a.Evidence)
-	}
-	if a.Past == nil || len(a.Past) > 0 {
-		p.Title("Last incidents")
-	}
-	if a.Past == nil {
-		p.Line("  You may not read incidents. Ask an administrator for the ClusterRole holdfast-view in the whole cluster.")
-	}
-	for _, past := range a.Past {
-		p.Line("  - %s UTC, %s: %s", past.Began.UTC().Format(time.DateTime), past.Incident, past.Summary)
-	}
-}
-
-func (h HostState) print(p *Page) {
-	p.Title("Node " + h.Name)
-	p.pairs([][2]string{{"verdict", h.Verdict}, {"guarded", Plural(h.Pods, "pod")}, {"if it died", h.IfLost},
-		{withItsDevice, h.IfDark}, {"drill", h.Drill}, {"past", strings.Join(h.Past, ", ")}})
-	printProblems(p, h.Problems)
-}
-
-func printProblems(p *Page, problems []Problem) {
-	for _, problem := range problems {
-		p.Line("  - %s: %s: %s", problem.Object, problem.Reason, problem.Message)
-	}
 }

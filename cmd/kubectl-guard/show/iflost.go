@@ -5,6 +5,7 @@ package show
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -18,8 +19,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
 )
 
-// IfLost says what would happen if a host died now. It repeats the manager's forecasts from the status of the apps.
-func IfLost(s *cluster.State, host string) string {
+// detail is how much is said about the pods of a host.
+type detail int
+
+const (
+	// inFull names each pod, with its own forecast.
+	inFull detail = iota
+	// inBrief counts the pods whose forecasts have the same outcome and reason, and quotes the first.
+	inBrief
+)
+
+// ifLost says what would happen if a host died now. It repeats the manager's forecasts from the status of the apps.
+func ifLost(s *cluster.State, host string, how detail) string {
 	h := OpenIncident(s, host)
 	switch {
 	case s.Old() != "":
@@ -29,24 +40,35 @@ func IfLost(s *cluster.State, host string) string {
 	case h != nil && h.Status.Step != v1alpha1.StepHolding:
 		return "it may be dead already: see incident " + h.Name
 	}
-	return cmp.Or(DescribePods(s, host, func(app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member) string {
-		return DescribeForecast(s, app, m.IfHostDies)
-	}), "nothing moves, as no guarded pod is known on it")
+	forecastOf := func(m v1alpha1.Member) *v1alpha1.Forecast { return m.IfHostDies }
+	return cmp.Or(describeForecasts(s, host, how, forecastOf), "nothing moves, as no guarded pod is known on it")
 }
 
 // ifDark says what would happen if a host died now together with its BMC or hypervisor. It is empty if the forecasts are old, or
 // the host is in trouble already.
-func ifDark(s *cluster.State, host string) string {
+func ifDark(s *cluster.State, host string, how detail) string {
 	if s.Old() != "" || OpenIncident(s, host) != nil {
 		return ""
 	}
-	return DescribePods(s, host, func(app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member) string {
-		return describeDark(s, app, m.IfHostGoesDark)
+	return describeForecasts(s, host, how, func(m v1alpha1.Member) *v1alpha1.Forecast { return m.IfHostGoesDark })
+}
+
+func describeForecasts(s *cluster.State, host string, how detail, forecastOf func(v1alpha1.Member) *v1alpha1.Forecast) string {
+	first := map[[3]string]string{}
+	return describePods(s, host, how, func(app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member) string {
+		f := forecastOf(m)
+		words := withRemedy(s, app, f)
+		if how == inFull || f == nil {
+			return words
+		}
+		kind := [3]string{string(app.Spec.Mode), string(f.Outcome), f.Reason}
+		first[kind] = cmp.Or(first[kind], words)
+		return first[kind]
 	})
 }
 
-// describeDark returns the message of a forecast for a dark host, and its step.
-func describeDark(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1alpha1.Forecast) string {
+// withRemedy returns the message of a forecast, and the step that one for a dark host has.
+func withRemedy(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1alpha1.Forecast) string {
 	words := DescribeForecast(s, app, f)
 	if f != nil && f.Remedy != "" {
 		words += ". To change that: " + f.Remedy
@@ -56,6 +78,10 @@ func describeDark(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1alpha
 
 // DescribePods says something about each pod on a host. Pods with the same words share a sentence.
 func DescribePods(s *cluster.State, host string, describe func(*v1alpha1.GuardedStatefulApp, v1alpha1.Member) string) string {
+	return describePods(s, host, inFull, describe)
+}
+
+func describePods(s *cluster.State, host string, how detail, describe func(*v1alpha1.GuardedStatefulApp, v1alpha1.Member) string) string {
 	var messages []string
 	pods := map[string][]string{}
 	for _, app := range s.AppsOn(host) {
@@ -71,7 +97,11 @@ func DescribePods(s *cluster.State, host string, describe func(*v1alpha1.Guarded
 		}
 	}
 	for i, message := range messages {
-		messages[i] = strings.Join(pods[message], ", ") + ": " + message
+		names := pods[message]
+		if how == inBrief && len(names) > 1 {
+			names = []string{fmt.Sprintf("%d pods, such as %s", len(names), names[0])}
+		}
+		messages[i] = strings.Join(names, ", ") + ": " + message
 	}
 	return strings.Join(messages, ". ")
 }

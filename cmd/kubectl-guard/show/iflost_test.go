@@ -28,11 +28,11 @@ func withNeighbour(t *testing.T) *cluster.State {
 func TestIfLostRepeatsEveryForecastAndNamesNeighbours(t *testing.T) {
 	s := withNeighbour(t)
 	want := "shop/orders-db-0: the pod stays held, because another app on the node has mode Shadow. The cause is an app of another namespace (team/trial). team/trial-0: its own words"
-	if got := IfLost(s, recorded.Host); got != want {
+	if got := ifLost(s, recorded.Host, inFull); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	s.Apps = s.Apps[:1] // the caller may not see the neighbour
-	if got := IfLost(s, recorded.Host); !strings.Contains(got, "an app of another namespace") {
+	if got := ifLost(s, recorded.Host, inFull); !strings.Contains(got, "an app of another namespace") {
 		t.Error(got)
 	}
 }
@@ -91,7 +91,7 @@ func TestStatusSumsUpObservedFailures(t *testing.T) {
 		s.Observed = append(s.Observed, v1alpha1.HostIncident{Spec: v1alpha1.HostIncidentSpec{NodeName: host, ObserveOnly: true},
 			Status: v1alpha1.HostIncidentStatus{Pods: []v1alpha1.IncidentPod{{SavedSeconds: 100}}, InEnforce: []v1alpha1.EnforceAction{{Action: action, Target: "it"}}}})
 	}
-	var page Page
+	page := Page{Wide: true}
 	var out strings.Builder
 	NewStatus(s).Print(&page, s)
 	if _, err := page.WriteTo(&out); err != nil {

@@ -5,8 +5,8 @@ package show
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -54,18 +54,25 @@ func printObservations(p *Page, s *cluster.State, all []Observation) {
 	}
 	p.Title("Failures under mode Observe, and what mode Enforce would have done")
 	var rows [][]string
+	for _, o := range all {
+		rows = append(rows, []string{o.Incident, s.Age(o.Began), o.saved().String(), cmp.Or(report.DescribeInEnforce(o.InEnforce), "nothing")})
+	}
+	p.Table([]string{"INCIDENT", "AGE", "SAVED", "IT WOULD HAVE"}, rows)
+	p.Line("  %s", sumUpObservations(p, all))
+}
+
+func (o Observation) saved() time.Duration { return time.Duration(o.SavedSeconds) * time.Second }
+
+func sumUpObservations(p *Page, all []Observation) string {
 	var saved time.Duration
 	var hosts []string
 	for _, o := range all {
-		lost := time.Duration(o.SavedSeconds) * time.Second
-		saved += lost
-		rows = append(rows, []string{o.Incident, s.Age(o.Began), lost.String(), cmp.Or(report.DescribeInEnforce(o.InEnforce), "nothing")})
+		saved += o.saved()
 		if o.SwitchedOff && !slices.Contains(hosts, o.Host) {
 			hosts = append(hosts, o.Host)
 		}
 	}
-	p.Table([]string{"INCIDENT", "AGE", "SAVED", "IT WOULD HAVE"}, rows)
-	p.Line("  Mode Enforce would have saved pods %s without service, and switched off %s.", saved, cmp.Or(strings.Join(hosts, ", "), "no node"))
+	return fmt.Sprintf("Mode Enforce would have saved pods %s without service, and switched off %s.", saved, cmp.Or(p.names(hosts), "no node"))
 }
 
 // printInEnforce lists what mode Enforce would have done in one incident.

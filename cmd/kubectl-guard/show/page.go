@@ -10,6 +10,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/mitchellh/go-wordwrap"
 )
 
 // Page is text for a terminal. Everything that is written to it is escaped, since much of it comes from the cluster.
@@ -17,6 +19,8 @@ type Page struct {
 	text strings.Builder
 	// Colour makes titles and warnings stand out.
 	Colour bool
+	// Wide asks for all details, in lines of any length.
+	Wide bool
 }
 
 const (
@@ -57,7 +61,33 @@ func (p *Page) Title(s string) {
 }
 
 // Warn writes a line that must not be overlooked.
-func (p *Page) Warn(s string) { p.paint(red, Escape(s)) }
+func (p *Page) Warn(s string) { p.paint(red, p.wrap("", s)) }
+
+// Text writes words after a lead, in as many lines as they need.
+func (p *Page) Text(lead, words string) { p.text.WriteString(p.wrap(lead, words) + "\n") }
+
+const (
+	// lineLength is the length of a line on a page that is not wide.
+	lineLength = 150
+	// commandFollows precedes the command with which a message may end.
+	commandFollows = "run: "
+)
+
+// wrap indents further lines as far as the lead goes. A command gets a line of its own, so that it can be copied.
+func (p *Page) wrap(lead, words string) string {
+	lead, words = Escape(lead), Escape(words)
+	indent := min(utf8.RuneCountInString(lead), lineLength/2)
+	if p.Wide || indent+len(words) <= lineLength {
+		return lead + words
+	}
+	prose, command, hasCommand := strings.Cut(words, commandFollows)
+	if hasCommand {
+		prose += strings.TrimSpace(commandFollows)
+		command = "\n  " + command
+	}
+	lines := wordwrap.WrapString(prose, uint(lineLength-indent)) + command //nolint:gosec // it is at least half of lineLength
+	return lead + strings.ReplaceAll(lines, "\n", "\n"+strings.Repeat(" ", indent))
+}
 
 // Line writes a line.
 func (p *Page) Line(format string, args ...any) {
@@ -102,7 +132,7 @@ func (p *Page) pairs(rows [][2]string) {
 	}
 	for _, row := range rows {
 		if row[1] != "" {
-			p.Line("  %-*s  %s", width, row[0], row[1])
+			p.Text(fmt.Sprintf("  %-*s  ", width, row[0]), row[1])
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,10 +16,12 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/internal/cluster/defences"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 )
 
 // Status is what `kubectl guard status` shows.
 type Status struct {
+	Workloads v1alpha1.WorkloadCounts `json:"workloads"`
 	// Warnings concern everything else: that no manager runs, for example, or that something could not be read.
 	Warnings  []string          `json:"warnings"`
 	Incidents []IncidentSummary `json:"troubles"`
@@ -61,6 +62,8 @@ type App struct {
 	Protected string `json:"protected"`
 	Held      int    `json:"heldPods"`
 	Verdict   string `json:"verdict"`
+	// DownSince is absent while it serves.
+	DownSince *metav1.MicroTime `json:"downSince,omitempty"`
 	// NotStarted says why a pod is missing or has never started.
 	NotStarted string `json:"notStarted,omitempty"`
 	// IfHostDies is the outcome of its forecast.
@@ -88,7 +91,7 @@ type Problem struct {
 // NewStatus describes a state.
 func NewStatus(s *cluster.State) Status {
 	out := Status{Warnings: Warnings(s), Incidents: summarizeIncidents(s), Apps: []App{}, Hosts: []Host{}, Problems: problems(s),
-		Observed: observations(s), HeldVolumes: heldVolumes(s)}
+		Observed: observations(s), HeldVolumes: heldVolumes(s), Workloads: guardedapp.Count(s.Apps, s.Unguarded)}
 	if s.Config != nil {
 		out.ManagerVersion = s.Config.Status.ManagerVersion
 	}
@@ -127,12 +130,12 @@ func describeApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) App {
 		protected = string(c.Status)
 	}
 	return App{Name: nameOf(app), Mode: string(app.Spec.Mode), Healthy: app.Status.Healthy, Protected: protected, Held: held, NotStarted: whyNotStarted(app),
-		Verdict: app.Status.Verdict, StaleFor: s.OldApp(), IfHostDies: ptr.Deref(app.Status.IfHostDies, v1alpha1.Forecast{}).Outcome}
+		DownSince: app.Status.DownSince, Verdict: app.Status.Verdict, StaleFor: s.OldApp(), IfHostDies: ptr.Deref(app.Status.IfHostDies, v1alpha1.Forecast{}).Outcome}
 }
 
 func whyNotStarted(app *v1alpha1.GuardedStatefulApp) string {
-	c := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionApplicationHealthy)
-	if c == nil || c.Reason != v1alpha1.ReasonPodNotStarted {
+	c := healthOf(app)
+	if c.Reason != v1alpha1.ReasonPodNotStarted {
 		return ""
 	}
 	return c.Message
@@ -154,7 +157,7 @@ func guardedHosts(s *cluster.State) []string {
 }
 
 func describeHost(s *cluster.State, name string) Host {
-	h := Host{Name: name, IfLost: IfLost(s, name), Verdict: "Unknown"}
+	h := Host{Name: name, IfLost: ifLost(s, name, inFull), Verdict: "Unknown"}
 	for i := range s.Apps {
 		for _, m := range s.Apps[i].Status.Members {
 			if m.Host == name {
@@ -311,88 +314,6 @@ func describeFailedDrill(st *v1alpha1.FencingProfileStatus) string {
 		return "the drill of node " + d.NodeName + " has failed: " + d.Message + ". " + remedy
 	}
 	return "a drill has failed. " + remedy
-}
-
-// Print writes the status as text.
-func (st Status) Print(p *Page, s *cluster.State) {
-	for _, w := range st.Warnings {
-		p.Warn(w)
-	}
-	held := 0
-	for _, summary := range st.Incidents {
-		held += len(summary.Held)
-	}
-	p.Title(heldTitle(held, len(st.HeldVolumes)))
-	printHeldVolumes(p, st.HeldVolumes)
-	for _, summary := range st.Incidents {
-		summary.print(p, s)
-	}
-	st.printNotStarted(p)
-	st.printTables(p)
-	printObservations(p, s, st.Observed)
-	if st.ManagerVersion != "" {
-		p.Title("The manager runs Holdfast " + st.ManagerVersion + ".")
-	}
-}
-
-func (summary IncidentSummary) print(p *Page, s *cluster.State) {
-	head := fmt.Sprintf("  %s is %s", summary.Host, summary.Verdict)
-	if summary.Since != nil {
-		head += ", for " + s.Age(*summary.Since)
-	}
-	if summary.StaleFor != "" {
-		head += fmt.Sprintf(" (not updated for %s)", summary.StaleFor)
-	}
-	p.Line("")
-	if summary.Blocked != "" {
-		p.Warn(head + ": it needs you (" + summary.Blocked + ")")
-	} else {
-		p.Line("  %s", strings.TrimSpace(head))
-	}
-	for _, pod := range summary.WithoutTraffic {
-		p.Warn("    " + pod + " answers and gets no traffic: repair the kubelet, or give its app mode Enforce and onKubeletFailure.traffic Keep")
-	}
-	for _, row := range [][2]string{{"held", strings.Join(summary.Held, ", ")}, {"why", summary.Why}, {"next", summary.Next},
-		{"more", "kubectl guard explain " + summary.Incident}} {
-		if row[1] != "" {
-			p.Line("    %-5s %s", row[0], row[1])
-		}
-	}
-}
-
-func (st Status) printNotStarted(p *Page) {
-	waiting := slices.DeleteFunc(slices.Clone(st.Apps), func(a App) bool { return a.NotStarted == "" })
-	if len(waiting) > 0 {
-		p.Title("Pods that do not start")
-	}
-	for _, a := range waiting {
-		p.Line("  %s: %s", a.Name, a.NotStarted)
-	}
-}
-
-func (st Status) printTables(p *Page) {
-	p.Title("Apps")
-	var rows [][]string
-	for _, a := range st.Apps {
-		rows = append(rows, []string{a.Name, a.Mode, a.Healthy, a.Protected, fmt.Sprint(a.Held), a.Verdict, string(a.IfHostDies), a.StaleFor})
-	}
-	p.Table([]string{"NAME", "MODE", "HEALTHY", "PROTECTED", "HELD", "VERDICT", "IF A NODE DIES", "OLD"}, rows)
-	if len(rows) == 0 {
-		p.Line("  there is no GuardedStatefulApp, so nothing is guarded: kubectl guard scan lists what could be")
-		return
-	}
-	p.Title("Nodes with guarded pods, and what would happen if each died now")
-	rows = nil
-	for _, h := range st.Hosts {
-		rows = append(rows, []string{h.Name, fmt.Sprint(h.Pods), h.Verdict, h.IfLost})
-	}
-	p.Table([]string{"NODE", "PODS", "VERDICT", "IF IT DIED"}, rows)
-	if len(st.Problems) > 0 {
-		p.Title("What cannot be guarded, observed or fenced")
-	}
-	for _, problem := range st.Problems {
-		p.Line("  %s: %s: %s", problem.Object, problem.Reason, problem.Message)
-	}
 }
 
 // Plural returns a number with a noun whose plural ends in s.

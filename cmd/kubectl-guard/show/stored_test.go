@@ -18,7 +18,7 @@ func TestExplainIncidentOfOldManager(t *testing.T) {
 	} {
 		h := storedIncident(t, "host-1-b642a246-1-"+step)
 		s := &cluster.State{Now: h.Status.LastObserved.Time, Incidents: []v1alpha1.HostIncident{*h}}
-		var p Page
+		p := Page{Wide: true}
 		Explain(s, cluster.Subject{Incident: h}).Print(&p, s)
 		text := p.text.String()
 		for _, part := range []string{want, h.Status.Next, h.Status.Findings[0].Rule, h.Status.Evidence[0].Reading} {

@@ -35,7 +35,7 @@ func TestKyverno(t *testing.T) {
 	s.undo("kubectl delete --ignore-not-found -f " + s.testdata("policies.yaml"))
 	s.eventually("kubectl apply -f " + s.testdata("policies.yaml"))
 	s.expectPoliciesInForce()
-	const explain = "kubectl guard explain shop/ledger > explained || true\n"
+	const explain = "kubectl guard explain shop/ledger -o wide > explained || true\n"
 	s.eventually(explain + "grep WriteRefused explained")
 
 	s.step("setup's steps exempt Holdfast", func(s *stage) {
