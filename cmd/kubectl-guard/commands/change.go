@@ -29,7 +29,7 @@ type change struct {
 	done string
 }
 
-// newChange returns a command that makes a change, with the flag --yes.
+// newChange returns a command that makes a change, with the flag --yes. A plan may have no change.
 func (sh *shell) newChange(cmd *cobra.Command, plan func(*cobra.Command, *cluster.Cluster, *cluster.State, string) (*change, error)) *cobra.Command {
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask")
 	cmd.Args = usage(cobra.ExactArgs(1))
@@ -39,7 +39,7 @@ func (sh *shell) newChange(cmd *cobra.Command, plan func(*cobra.Command, *cluste
 			return err
 		}
 		ch, err := plan(cmd, c, state, args[0])
-		if err != nil {
+		if ch == nil {
 			return err
 		}
 		if old := state.Old(); old != "" {
