@@ -75,7 +75,7 @@ func TestNeighbourHarmsNobody(t *testing.T) {
 	}
 
 	// No host boots before all are fenced, or those that are still silent would get time to boot too.
-	for _, step := range []func(*scene, context.Context) error{(*scene).setUp, (*scene).restart, (*scene).failOver, (*scene).bringBack} {
+	for _, step := range []func(*scene, context.Context) error{(*scene).setUp, (*scene).restart, (*scene).failOver, (*scene).readViews, (*scene).bringBack} {
 		var all sync.WaitGroup
 		for _, s := range scenes {
 			if s.harm == nil {
