@@ -394,7 +394,7 @@ test-hostpath: check-root deps components ### Cut the power of a host with pods 
 
 .PHONY: test-status
 test-status: check-root deps components ### Compare what incidents say with what a client has seen, also if the successor is late or the kubelet crashes (root; 25 minutes).
-	@$(alone) $(extended) -timeout 1h -run 'TestDayAfter|TestLateSuccessor|TestCrashingKubelet' $(TESTFLAGS) ./test/e2e/failover
+	@$(alone) $(extended) -timeout 1h -run 'TestDayAfter|TestLateSuccessor|TestCrashingKubelet|TestDowntimeCounter|TestMemberThatFailsFirst' $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-successors
 test-successors: check-root deps components ### Lose the host of a pod whose successor is refused or names that host, and one whose BMC was caught reading Off (root; 15 minutes).
@@ -405,7 +405,7 @@ test-second-node: check-root deps components ### Hang a second host of four 20 s
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/secondnode
 
 .PHONY: test-rule
-test-rule: check-root deps components ### Guard 30 workloads in ten namespaces with one rule, fail a new one over, and remove Holdfast (root; 8 minutes).
+test-rule: check-root deps components ### Guard 30 workloads in ten namespaces with one rule, read the status and the alerts of a dead kubelet, fail a new workload over, and remove Holdfast (root; 12 minutes).
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/rule
 
 .PHONY: test-ec2

@@ -52,7 +52,7 @@ func TestDayAfter(t *testing.T) {
 			s.Must(s.AwaitNoOpenIncident(s.waitContext()))
 			s.Must(s.AwaitServed(s.waitContext()))
 			past := s.lastIncident()
-			s.awaitOutput("kubectl guard explain -n shop ledger | tail -6", past.Summary)
+			s.awaitOutput("kubectl guard explain -n shop ledger -o wide | tail -6", past.Summary)
 			s.awaitOutput("kubectl get hi "+past.Incident, string(cause))
 			var h v1alpha1.HostIncident
 			s.Must(s.Client.Get(s.ctx, client.ObjectKey{Name: past.Incident}, &h))
@@ -103,11 +103,7 @@ func TestLateSuccessor(t *testing.T) {
 			s := startScenario(t, freeHost)
 			s.extraWait = evidence.RecoveryWithin + time.Minute
 			s.Must(s.InstallPlugin(s.ctx))
-			template := func(container string) {
-				s.Stage.Run("patch", "-n", cluster.Namespace, s.Workload(), "-p",
-					`{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null},"template":{"spec":{"containers":[{"name":"ledger",`+container+`}]}}}}`)
-			}
-			template(c.container)
+			s.changeNextPod(c.container)
 			s.markFault()
 			s.Must(c.fail(s.host, s.ctx))
 			incident := "kubectl get hi " + s.awaitIncident("the release", func(h *v1alpha1.HostIncident) bool { return h.Status.Step == v1alpha1.StepRecovering }).Name
@@ -115,19 +111,30 @@ func TestLateSuccessor(t *testing.T) {
 			s.awaitOutput(incident, "Recovering")
 			s.Must(s.host.PowerOn(s.ctx))
 			s.Must(s.AwaitNoOpenIncident(s.waitContext()))
-			s.awaitOutput("kubectl guard explain -n shop ledger", c.says)
+			s.awaitOutput("kubectl guard explain -n shop ledger -o wide", c.says)
 			s.awaitOutput(incident+" -o wide", v1alpha1.ReasonNoSuccessor)
 			s.awaitOutput("kubectl get gsa -n shop ledger", "0/1")
 			s.awaitOutput("kubectl get node "+s.host.Name()+" -o jsonpath='[{.spec.taints}]'", "[]")
 
-			template(`"image":"holdfast.dev/lab/ledger:dev","readinessProbe":{"httpGet":{"path":"/readyz"}}`)
-			s.Stage.Run("delete", "pod", "-n", cluster.Namespace, s.pod.Name)
-			s.Must(s.AwaitServed(s.waitContext()))
+			s.repairNextPod()
 			s.awaitOutput(incident+" -o jsonpath='{.status.outcome}'", string(v1alpha1.OutcomeFailedOver))
 			s.awaitOutput("kubectl guard timeline "+s.host.Name(), "was down for")
-			s.Stage.Run("patch", "-n", cluster.Namespace, s.Workload(), "-p", `{"spec":{"updateStrategy":{"type":"RollingUpdate"}}}`)
 		})
 	}
+}
+
+// changeNextPod patches the ledger's container in its template, and leaves the present pods alone.
+func (s *scenario) changeNextPod(container string) {
+	s.Stage.Run("patch", "-n", cluster.Namespace, s.Workload(), "-p",
+		`{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null},"template":{"spec":{"containers":[{"name":"ledger",`+container+`}]}}}}`)
+}
+
+// repairNextPod undoes that, and replaces the scenario's pod.
+func (s *scenario) repairNextPod() {
+	s.changeNextPod(`"image":"holdfast.dev/lab/ledger:dev","readinessProbe":{"httpGet":{"path":"/readyz"}}`)
+	s.Stage.Run("delete", "pod", "-n", cluster.Namespace, s.pod.Name)
+	s.Must(s.AwaitServed(s.waitContext()))
+	s.Stage.Run("patch", "-n", cluster.Namespace, s.Workload(), "-p", `{"spec":{"updateStrategy":{"type":"RollingUpdate"}}}`)
 }
 
 // TestCrashingKubelet damages a file that the kubelet reads at each start.
@@ -143,12 +150,20 @@ func TestCrashingKubelet(t *testing.T) {
 	s.extraWait = 2 * time.Minute
 	s.markFault()
 	s.Must(s.host.Reset(s.ctx))
-	s.letPass(2 * time.Minute)
-	for _, subject := range []string{"-n shop ledger", s.host.Name()} {
-		out, err := s.Shell(s.ctx, "kubectl guard explain "+subject)
-		if t.Log(out); err != nil || !strings.Contains(out, "kubelet's log") {
-			t.Errorf("explain %s does not name the kubelet's log: %v", subject, err)
+	s.letPass(90 * time.Second)
+	forecasts := map[string]bool{}
+	for range 20 {
+		for _, subject := range []string{"-n shop ledger", s.host.Name()} {
+			out, err := s.Shell(s.ctx, "kubectl guard explain -o wide "+subject)
+			if err != nil || !strings.Contains(out, "kubelet's log") {
+				t.Errorf("explain %s does not name the kubelet's log: %v\n%s", subject, err, out)
+			}
 		}
+		forecasts[s.Stage.Run("get", "gsa", "-n", "shop", "ledger", "-o", "jsonpath={.status.ifHostDies.outcome} {.status.ifHostDies.reason}")] = true
+		s.letPass(3 * time.Second)
+	}
+	if len(forecasts) != 1 {
+		t.Errorf("the forecast has changed among %v", forecasts)
 	}
 	onHost("rm /var/lib/kubelet/cpu_manager_state")
 	s.Must(s.AwaitServed(s.waitContext()))

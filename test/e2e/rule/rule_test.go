@@ -37,9 +37,9 @@ func setUp(ctx context.Context) (err error) {
 
 // workload is the input of the template.
 type workload struct {
-	Namespace, Name, Kind, Strategy, Host, class string
-	Replicas                                     int
-	Templated, Probed, Helm                      bool
+	Namespace, Name, Kind, Strategy, Placement, class string
+	Replicas                                          int
+	Templated, Probed, Helm                           bool
 }
 
 var shapes = []workload{
@@ -59,12 +59,15 @@ func TestOneRuleGuardsACluster(t *testing.T) {
 	s.Must(s.InstallPlugin(s.Ctx))
 	managers, free, err := s.SplitHosts(s.Ctx)
 	s.Must(err)
-	rolling.Host = managers[0].Name()
+	rolling.Placement = cluster.Prefer(managers[0], managers)
 	deploy(s, rolling)
 	for i := range 29 {
 		w := shapes[i%len(shapes)]
 		w.Namespace = fmt.Sprint("team-", (i+1)/3)
-		w.Host = managers[i%len(managers)].Name()
+		w.Placement = cluster.Prefer(managers[i%len(managers)], managers)
+		if i >= 19 { // these have 12 pods
+			w.Placement = cluster.Prefer(free[0], managers)
+		}
 		deploy(s, w)
 	}
 	s.Run("wait", "-A", "pods", "-l", "app in (rolling,db,wiki,cache,queue,blog)", "--for=condition=Ready", "--timeout=6m")
@@ -73,6 +76,7 @@ func TestOneRuleGuardsACluster(t *testing.T) {
 	awaitProtected(s, 29)
 	t.Log(shell(s, "kubectl get gsa -A; kubectl guard status --check >/dev/null"))
 	enforceRolling(s)
+	loseKubelet(s, free[0])
 	failOverNewWorkload(s, free[0], managers)
 
 	t.Log(shell(s, s.Lab.Root()+"/hack/undeploy"))
@@ -121,7 +125,7 @@ func enforceRolling(s *cluster.Stage) {
 	s.Must(s.Client.Get(s.Ctx, client.ObjectKey{Namespace: "team-0", Name: "rolling.auto"}, &app))
 	why := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionEnforceable).Message
 	_, patch, found := strings.Cut(why, "run: ")
-	if status := shell(s, "kubectl guard status"); !found || !strings.Contains(status, patch) {
+	if status := shell(s, "kubectl guard status"); !found || !strings.Contains(status, " "+patch+"\n") {
 		s.T.Fatalf("the app says %q, and the status:\n%s", why, status)
 	}
 	shell(s, patch)

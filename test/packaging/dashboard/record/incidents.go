@@ -17,7 +17,7 @@ import (
 )
 
 // visible is how long a state is kept, so that several scrapes see it.
-const visible = 4 * scrapeInterval
+const visible = 4 * cluster.ScrapeInterval
 
 // causeIncidents lets a kubelet fail and return. Then the host loses its power while its BMC is dead, and is fenced
 // once the BMC is back.

@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"syscall"
 	"time"
 
@@ -44,18 +43,17 @@ func run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	dir := filepath.Join(c.Lab.StateDir(), "prometheus")
-	server, err := startPrometheus(ctx, c, dir)
+	server, err := c.StartPrometheus(ctx)
 	if err != nil {
 		return err
 	}
 	if err := causeIncidents(ctx, c); err != nil {
 		return err
 	}
-	if err := errors.Join(server.Signal(syscall.SIGTERM), server.Wait(ctx)); err != nil {
+	if err := server.Stop(ctx); err != nil {
 		return err
 	}
-	return printSeries(ctx, filepath.Join(dir, "data"), os.Stdout)
+	return printSeries(ctx, server, os.Stdout)
 }
 
 func progress(line string) { fmt.Fprintln(os.Stderr, line) }

@@ -17,6 +17,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 )
 
 // sample is a line of promtool tsdb dump, such as {__name__="holdfast_leader", pod="a"} 1 1787000000123.
@@ -26,12 +28,8 @@ var sample = regexp.MustCompile(`(?m)^\{__name__="(\w+)"(?:, )?(.*)\} (\S+) (\d+
 const jitter = 100
 
 // printSeries prints the samples in a stopped server's data directory in the format of promtool's tests.
-func printSeries(ctx context.Context, data string, to io.Writer) error {
-	promtool, err := programPath(ctx, "promtool")
-	if err != nil {
-		return err
-	}
-	dump := exec.CommandContext(ctx, promtool, "tsdb", "dump", `--match={__name__=~"holdfast_.+"}`, data)
+func printSeries(ctx context.Context, server *cluster.Prometheus, to io.Writer) error {
+	dump := exec.CommandContext(ctx, server.Promtool, "tsdb", "dump", `--match={__name__=~"holdfast_.+"}`, server.Data)
 	dump.Stderr = os.Stderr
 	text, err := dump.Output()
 	if err != nil {
@@ -43,7 +41,7 @@ func printSeries(ctx context.Context, data string, to io.Writer) error {
 	}
 	var out bytes.Buffer
 	fmt.Fprintf(&out, "# Metrics of a lab with incidents. Written by: go run ./test/packaging/dashboard/record\n"+
-		"# Timestamps are in seconds since the first scrape.\ninterval: %s\ninput_series:\n", scrapeInterval)
+		"# Timestamps are in seconds since the first scrape.\ninterval: %s\ninput_series:\n", cluster.ScrapeInterval)
 	for _, name := range slices.Sorted(maps.Keys(series)) {
 		fmt.Fprintf(&out, "- {series: '%s', values: '%s'}\n", name, compress(series[name]))
 	}
@@ -67,7 +65,7 @@ func parseDump(text []byte) (map[string][]string, error) {
 	start, series := slices.Min(times), map[string][]string{}
 	for i, line := range lines {
 		metric, value := string(line[1]), string(line[3])
-		scrape := int((times[i] - start + jitter) / scrapeInterval.Milliseconds())
+		scrape := int((times[i] - start + jitter) / cluster.ScrapeInterval.Milliseconds())
 		name := metric + "{" + string(line[2]) + "}"
 		for len(series[name]) < scrape {
 			series[name] = append(series[name], "_")
