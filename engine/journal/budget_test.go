@@ -31,6 +31,7 @@ func TestBudget(t *testing.T) {
 	}{
 		{"no incident", nil, 0},
 		{"Off command to a host that was on", []v1alpha1.HostIncident{off(v1alpha1.AttemptSettled, "On", time.Minute)}, 1},
+		{"two Off commands to one host", []v1alpha1.HostIncident{off(v1alpha1.AttemptSettled, "On", time.Minute), off(v1alpha1.AttemptSettled, "On", time.Second)}, 1},
 		{"Off command without an answer", []v1alpha1.HostIncident{off(v1alpha1.AttemptUnclear, "On", time.Minute)}, 1},
 		{"Off command to a host that was off", []v1alpha1.HostIncident{off(v1alpha1.AttemptSettled, "Off", time.Minute)}, 0},
 		{"Off command that failed", []v1alpha1.HostIncident{off(v1alpha1.AttemptFailed, "On", time.Minute)}, 0},
