@@ -44,22 +44,27 @@ func (s *state) hasForecasts() bool {
 	return len(s.forecasts) > 0 && !slices.ContainsFunc(s.LivePods(), lacksOne)
 }
 
-// harms says what mode Enforce would make worse, and what to change.
+// harms says what mode Enforce would make worse, and what to change. A command comes last, so that it can be copied.
 func (s *state) harms() (harms []string) {
 	if s.refused != nil && s.refused.reason != v1alpha1.ReasonWorkloadMissing {
 		return []string{s.refused.message}
 	}
+	var withCommand []string
 	for _, f := range s.findings {
-		if f.BlocksPods || f.Reason == v1alpha1.ReasonStorageFailoverRefused {
-			harms = append(harms, f.WithFix())
+		switch isHarm := f.BlocksPods || f.Reason == v1alpha1.ReasonStorageFailoverRefused; {
+		case isHarm && f.Fix != "":
+			withCommand = append(withCommand, f.WithFix())
+		case isHarm:
+			harms = append(harms, f.Message)
 		}
 	}
 	for _, p := range s.LivePods() {
 		if harm := s.forecastHarm(p.Name, s.forecasts[p.UID]); harm != "" {
-			return append(harms, harm) // the others are in status.members
+			harms = append(harms, harm)
+			break // the others are in status.members
 		}
 	}
-	return harms
+	return append(harms, withCommand...)
 }
 
 func (s *state) forecastHarm(pod string, f forecasts.Pod) string {

@@ -60,7 +60,7 @@ func loseKubelet(s *cluster.Stage, host *lab.Host) {
 	awaitSample("max(holdfast_workloads_would_fail_over) < 30 and max(holdfast_held_pods offset 90s) > 0")
 	wantScreen(s, "kubectl guard status", 40, "Held: 12 pods")
 	wantScreen(s, "kubectl guard explain "+host.Name(), 40, "Restart the node's kubelet")
-	wantScreen(s, "kubectl guard explain team-9/db", 40, "App team-9/db.auto")
+	wantScreen(s, "kubectl guard explain team-8/db", 40, "App team-8/db.auto")
 	wantScreen(s, "kubectl guard maintenance "+host.Name()+" --dry-run || echo exit code $?", 15, "exit code 10")
 
 	s.Must(host.StartKubelet(s.Ctx))
