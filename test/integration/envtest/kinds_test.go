@@ -196,7 +196,7 @@ var columns = map[string]string{
 	"fencingprofiles":     "Name Hosts Ready Unready Last-Drill Age",
 	"hostincidents":       "Name Node Verdict Step Proof Apps Since Age Blocked Host-Back Observe-Only Cause next",
 	"hostattestations":    "Name Node Boot Expires-In Age reason",
-	"guardconfigs":        "Name Policies Proven Leader Age Observed Budget-Used",
+	"guardconfigs":        "Name Policies Proven Leader Age Observed Budget-Used Guarded-Apps Observed-Apps Unguarded Would-Fail-Over Down",
 	"hostremediations":    "Name Processing Succeeded Reason Age",
 }
 
