@@ -284,13 +284,16 @@ func (p *portState) latest() evidence.Port {
 // nextPoll returns the time until the next probe of the port. A port that did not answer is probed again soon: a packet
 // may have been lost. The caller holds the lock.
 func (b *Prober) nextPoll(p *portState, took time.Duration) time.Duration {
+	forAll := time.Duration(b.guardedHosts) * time.Second / maxPollsPerSecond
 	switch seen := &p.heard.Seen; {
 	case p.suspect:
 		return suspectEvery - took
 	case seen.Failing && seen.HasAnswer && b.clock.Instant().Sub(seen.FailingSince) < pollEvery:
 		return time.Second
+	case seen.StaysClosed && seen.HasAnswer: // two probes might both meet a crashing kubelet alive
+		return jitter(max(time.Second, forAll))
 	default:
-		return jitter(max(pollEvery, time.Duration(b.guardedHosts)*time.Second/maxPollsPerSecond))
+		return jitter(max(pollEvery, forAll))
 	}
 }
 
