@@ -69,7 +69,8 @@ func (a Advice) String() string {
 	}
 	for i, r := range a.Remedies {
 		secondFits := i == 1 && len(text)+len(r.Text) < nextLength && !r.Kind.Attests() && a.Remedies[0].Kind != DoWait
-		if i == 1 && r.Kind == DoAttest && a.Remedies[0].Kind == DoBoot {
+		bootsFirst := a.Remedies[0].Kind == DoBoot && a.Blocked == BlockNoMethod
+		if i == 1 && r.Kind == DoAttest && bootsFirst {
 			return text + " To move the pods instead, see status.steps."
 		}
 		if a.NamesRemedy || i > 0 && !secondFits {
