@@ -49,6 +49,10 @@ func Summary(now time.Time, h *v1alpha1.HostIncident, apps ...string) string {
 	}
 	slices.SortStableFunc(outages, func(a, b outage) int { return cmp.Compare(b.down, a.down) })
 	clauses := []string{describeFailure(now, h)}
+	isAffected := func(o outage) bool { return o.State != v1alpha1.OutageServing || o.down+o.unknown > 0 }
+	if len(outages) > namedOutages && !slices.ContainsFunc(outages, isAffected) {
+		return fmt.Sprintf("%s, and its %d apps served throughout.", clauses[0], len(outages))
+	}
 	for _, o := range outages[:min(len(outages), namedOutages)] {
 		clauses = append(clauses, o.String())
 	}
