@@ -82,7 +82,8 @@ func TestOneRuleGuardsACluster(t *testing.T) {
 	t.Log(shell(s, s.Lab.Root()+"/hack/undeploy"))
 	left := shell(s, "kubectl get pods,pv,volumeattachments,csidrivers,nodes,namespaces,statefulsets,deployments,pdb,crd -A -o yaml")
 	for line := range strings.Lines(left) {
-		if strings.Contains(line, "guard.holdfast.dev") {
+		isHistory := strings.Contains(line, "type: "+v1alpha1.ConditionLetIn) // a pod's status says so until the pod ends
+		if strings.Contains(line, "guard.holdfast.dev") && !isHistory {
 			t.Errorf("after the removal, an object has %s", line)
 		}
 	}
