@@ -2,82 +2,164 @@
 # Timestamps are in seconds since the first scrape.
 interval: 5s
 input_series:
-- {series: 'holdfast_fence_budget_allowed{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '2x43'}
-- {series: 'holdfast_fence_budget_allowed{pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '2x43'}
-- {series: 'holdfast_fence_budget_used{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x43'}
-- {series: 'holdfast_fence_budget_used{pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_fence_device_ready{node="host-1", pod="holdfast-manager-6c7dc8b989-nms5t", profile="lab"}', values: '1x43'}
-- {series: 'holdfast_fence_device_ready{node="host-1", pod="holdfast-manager-6c7dc8b989-s2lcm", profile="lab"}', values: '1x43'}
-- {series: 'holdfast_fence_device_ready{node="host-2", pod="holdfast-manager-6c7dc8b989-nms5t", profile="lab"}', values: '1x43'}
-- {series: 'holdfast_fence_device_ready{node="host-2", pod="holdfast-manager-6c7dc8b989-s2lcm", profile="lab"}', values: '1x43'}
-- {series: 'holdfast_fence_device_ready{node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", profile="lab"}', values: '1x19 0x11 1x11'}
-- {series: 'holdfast_fence_device_ready{node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", profile="lab"}', values: '1x19 0x11 1x11'}
-- {series: 'holdfast_held_pods_down{app="ledger", namespace="shop", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x24 1x7 0x10'}
-- {series: 'holdfast_held_pods_down{app="ledger", namespace="shop", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x24 1x7 0x10'}
-- {series: 'holdfast_held_pods{app="ledger", namespace="shop", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x3 1x5 0x14 1x7 0x10'}
-- {series: 'holdfast_held_pods{app="ledger", namespace="shop", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x3 1x4 0x15 1x7 0x10'}
-- {series: 'holdfast_host_observable{node="host-1", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '1x43'}
-- {series: 'holdfast_host_observable{node="host-1", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '1x43'}
-- {series: 'holdfast_host_observable{node="host-2", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '1x43'}
-- {series: 'holdfast_host_observable{node="host-2", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '1x43'}
-- {series: 'holdfast_host_observable{node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '1x2 stale _x5 1x14 stale _x14 1x4'}
-- {series: 'holdfast_host_observable{node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '1x3 stale _x4 0 1x13 stale _x14 0x4'}
-- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-1", node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", verdict="KubeletDown"}', values: '_x4 1x4 stale'}
-- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-1", node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", verdict="Unknown"}', values: '_x9 1 stale'}
-- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-1", node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", verdict="KubeletDown"}', values: '_x4 1x4 stale'}
-- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", verdict="Lost"}', values: '_x33 1x6 stale'}
-- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", verdict="Silent"}', values: '_x25 1x7 stale'}
-- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", verdict="KubeletDown"}', values: '_x24 1 stale'}
-- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", verdict="Lost"}', values: '_x33 1x6 stale'}
-- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", verdict="Silent"}', values: '_x25 1x7 stale'}
-- {series: 'holdfast_incident_blocked{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", reason="NoFencingMethod"}', values: '_x27 1x4 stale'}
-- {series: 'holdfast_incident_blocked{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", reason="NoFencingMethod"}', values: '_x27 1x4 stale'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Confirmed", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x31 1x11'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Confirmed", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Fencing", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x32 1x10'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Fencing", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Holding", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x9 1x14 2x18'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Holding", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Recovering", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x33 1x9'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Recovering", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Releasing", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x32 1x10'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Releasing", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Resolved", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x39 1x3'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Resolved", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Suspected", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x26 1x16'}
-- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Suspected", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Confirmed", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x31 25.315x11'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Confirmed", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Fencing", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x32 5.109x10'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Fencing", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Holding", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x9 26.734x14 29.62x18'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Holding", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Recovering", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x33 4.268x9'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Recovering", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Releasing", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x32 0.906x10'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Releasing", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Resolved", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x39 29.604x3'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Resolved", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Suspected", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x26 7.647x16'}
-- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Suspected", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_last_observed_timestamp_seconds{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '-15.3x3 19.7x6 53.7x5 83.7x5 114.7x5 144.7x5 174.7x5 202.7x2'}
-- {series: 'holdfast_last_observed_timestamp_seconds{pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '-15.3x3 19.7x6 53.7x5 83.7x5 114.7x5 144.7x5 174.7x4 202.7x3'}
-- {series: 'holdfast_leader_since_timestamp_seconds{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '-125.1x43'}
-- {series: 'holdfast_leader{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '1x43'}
-- {series: 'holdfast_leader{pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Confirmed"}', values: '0x26 1x4 0x11'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Fencing"}', values: '0x31 1 0x10'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Holding"}', values: '0x3 1x5 0x33'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Recovering"}', values: '0x32 1 0x9'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Releasing"}', values: '0x43'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Resolved"}', values: '0x33 1x5 0x3'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Suspected"}', values: '0x2 1 0x20 1x1 0x16'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Confirmed"}', values: '0x26 1x4 0x11'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Fencing"}', values: '0x31 1 0x10'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Holding"}', values: '0x3 1x4 0x14 1 0x18'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Recovering"}', values: '0x32 1 0x9'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Releasing"}', values: '0x43'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Resolved"}', values: '0x33 1x5 0x3'}
-- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Suspected"}', values: '0x2 1 0x20 1x1 0x16'}
-- {series: 'holdfast_policies_proven_timestamp_seconds{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '-105.3x40 202.7x2'}
-- {series: 'holdfast_policies_proven_timestamp_seconds{pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '-105.3x39 202.7x3'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Accepted", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="Accepted", status="True"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Accepted", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="Accepted", status="True"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="ApplicationHealthy", mode="Enforce", namespace="shop", node="host-1", pod="holdfast-manager-58555b9d7f-hlx27", reason="ProbesFail", status="False"}', values: '_x24 1x7 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="ApplicationHealthy", mode="Enforce", namespace="shop", node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv", reason="ProbesFail", status="False"}', values: '_x25 1x6 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="ApplicationHealthy", mode="Enforce", namespace="shop", node="host-3", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NotProbed", status="Unknown"}', values: '_x32 1 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="ApplicationHealthy", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="ProbesPass", status="True"}', values: '1x23 stale _x7 1x8'}
+- {series: 'holdfast_app_condition{app="ledger", condition="ApplicationHealthy", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="ProbesPass", status="True"}', values: '1x24 stale _x7 1x7'}
+- {series: 'holdfast_app_condition{app="ledger", condition="ApprovalRequired", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoneNeeded", status="False"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="ApprovalRequired", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoneNeeded", status="False"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Blocked", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoFencingMethod", status="True"}', values: '_x27 1x3 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Blocked", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoneNeeded", status="False"}', values: '1x26 stale _x3 1x9'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Blocked", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoFencingMethod", status="True"}', values: '_x27 1x3 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Blocked", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoneNeeded", status="False"}', values: '1x26 stale _x3 1x9'}
+- {series: 'holdfast_app_condition{app="ledger", condition="BudgetExhausted", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="WithinBudget", status="False"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="BudgetExhausted", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="WithinBudget", status="False"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Conflicted", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoneNeeded", status="False"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Conflicted", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoneNeeded", status="False"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="FencingReady", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="DeviceUnreadable", status="False"}', values: '_x19 1x11 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="FencingReady", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="HostsReady", status="True"}', values: '1x18 stale _x11 1x9'}
+- {series: 'holdfast_app_condition{app="ledger", condition="FencingReady", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="DeviceUnreadable", status="False"}', values: '_x20 1x11 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="FencingReady", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="HostsReady", status="True"}', values: '1x19 stale _x11 1x8'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Held", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="KubeletDown", status="True"}', values: '_x5 1x3 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Held", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="NothingHeld", status="False"}', values: '1x4 stale _x3 1x14 stale _x7 1x8'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Held", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="Silent", status="True"}', values: '_x24 1x7 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Held", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="KubeletDown", status="True"}', values: '_x5 1x4 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Held", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NothingHeld", status="False"}', values: '1x4 stale _x4 1x14 stale _x6 1x8'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Held", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="Silent", status="True"}', values: '_x25 1x6 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Observable", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="SourcesHeard", status="True"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Observable", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="Pending", status="Unknown"}', values: '_x32 1 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Observable", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="SourcesHeard", status="True"}', values: '1x31 stale 1x7'}
+- {series: 'holdfast_app_condition{app="ledger", condition="PostureClean", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoFindings", status="True"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="PostureClean", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoFindings", status="True"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Protected", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="PoliciesEffective", status="True"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Protected", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="PoliciesEffective", status="True"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Ready", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="AllWell", status="True"}', values: '1x4 stale _x3 1x9 stale _x12 1x8'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Ready", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="NotAllWell", status="False"}', values: '_x5 1x3 stale _x9 1x12 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Ready", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="AllWell", status="True"}', values: '1x4 stale _x4 1x9 stale _x12 1x7'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Ready", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NotAllWell", status="False"}', values: '_x5 1x4 stale _x9 1x12 stale'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Reconciling", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoneNeeded", status="False"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Reconciling", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoneNeeded", status="False"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Stalled", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoneNeeded", status="False"}', values: '1x40'}
+- {series: 'holdfast_app_condition{app="ledger", condition="Stalled", mode="Enforce", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoneNeeded", status="False"}', values: '1x40'}
+- {series: 'holdfast_app_down_seconds_total{app="ledger", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x24 7.077893745 12.0812603 17.07903921 22.078410932 27.078200145 32.078313776 37.080037452 42.079895636 44.003922798x7'}
+- {series: 'holdfast_config_condition{condition="HistoryFits", pod="holdfast-manager-58555b9d7f-hlx27", reason="HistoryShort", status="True"}', values: '1x40'}
+- {series: 'holdfast_config_condition{condition="HistoryFits", pod="holdfast-manager-58555b9d7f-lnvgv", reason="HistoryShort", status="True"}', values: '1x40'}
+- {series: 'holdfast_config_condition{condition="MutatingPolicies", pod="holdfast-manager-58555b9d7f-hlx27", reason="ServedByAll", status="True"}', values: '1x40'}
+- {series: 'holdfast_config_condition{condition="MutatingPolicies", pod="holdfast-manager-58555b9d7f-lnvgv", reason="ServedByAll", status="True"}', values: '1x40'}
+- {series: 'holdfast_config_condition{condition="PoliciesEffective", pod="holdfast-manager-58555b9d7f-hlx27", reason="PoliciesEffective", status="True"}', values: '1x40'}
+- {series: 'holdfast_config_condition{condition="PoliciesEffective", pod="holdfast-manager-58555b9d7f-lnvgv", reason="PoliciesEffective", status="True"}', values: '1x40'}
+- {series: 'holdfast_config_condition{condition="Ready", pod="holdfast-manager-58555b9d7f-hlx27", reason="PoliciesEffective", status="True"}', values: '1x40'}
+- {series: 'holdfast_config_condition{condition="Ready", pod="holdfast-manager-58555b9d7f-lnvgv", reason="PoliciesEffective", status="True"}', values: '1x40'}
+- {series: 'holdfast_config_condition{condition="WitnessesReady", pod="holdfast-manager-58555b9d7f-hlx27", reason="Disabled", status="False"}', values: '1x40'}
+- {series: 'holdfast_config_condition{condition="WitnessesReady", pod="holdfast-manager-58555b9d7f-lnvgv", reason="Disabled", status="False"}', values: '1x40'}
+- {series: 'holdfast_drill_failed{pod="holdfast-manager-58555b9d7f-hlx27", profile="lab"}', values: '0x40'}
+- {series: 'holdfast_drill_failed{pod="holdfast-manager-58555b9d7f-lnvgv", profile="lab"}', values: '0x40'}
+- {series: 'holdfast_fence_budget_allowed{pod="holdfast-manager-58555b9d7f-hlx27"}', values: '2x40'}
+- {series: 'holdfast_fence_budget_allowed{pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '2x40'}
+- {series: 'holdfast_fence_budget_used{pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_fence_budget_used{pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x40'}
+- {series: 'holdfast_fence_device_ready{node="host-1", pod="holdfast-manager-58555b9d7f-hlx27", profile="lab"}', values: '1x18 0x11 1x9'}
+- {series: 'holdfast_fence_device_ready{node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv", profile="lab"}', values: '1x19 0x11 1x8'}
+- {series: 'holdfast_fence_device_ready{node="host-2", pod="holdfast-manager-58555b9d7f-hlx27", profile="lab"}', values: '1x40'}
+- {series: 'holdfast_fence_device_ready{node="host-2", pod="holdfast-manager-58555b9d7f-lnvgv", profile="lab"}', values: '1x40'}
+- {series: 'holdfast_fence_device_ready{node="host-3", pod="holdfast-manager-58555b9d7f-hlx27", profile="lab"}', values: '1x40'}
+- {series: 'holdfast_fence_device_ready{node="host-3", pod="holdfast-manager-58555b9d7f-lnvgv", profile="lab"}', values: '1x40'}
+- {series: 'holdfast_held_pods_down{app="ledger", namespace="shop", node="host-1", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '_x5 0x3 stale _x14 1x7 stale'}
+- {series: 'holdfast_held_pods_down{app="ledger", namespace="shop", node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '_x5 0x4 stale _x14 1x6 stale'}
+- {series: 'holdfast_held_pods_down{app="ledger", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x4 stale _x3 0x14 stale _x7 0x8'}
+- {series: 'holdfast_held_pods_down{app="ledger", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x4 stale _x4 0x14 stale _x6 0x8'}
+- {series: 'holdfast_held_pods{app="ledger", namespace="shop", node="host-1", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '_x5 1x3 stale _x14 1x7 stale'}
+- {series: 'holdfast_held_pods{app="ledger", namespace="shop", node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '_x5 1x4 stale _x14 1x6 stale'}
+- {series: 'holdfast_held_pods{app="ledger", namespace="shop", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x4 stale _x3 0x14 stale _x7 0x8'}
+- {series: 'holdfast_held_pods{app="ledger", namespace="shop", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x4 stale _x4 0x14 stale _x6 0x8'}
+- {series: 'holdfast_host_observable{node="host-1", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '1x5 stale _x2 1x14 stale _x12 1x3'}
+- {series: 'holdfast_host_observable{node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '1x4 stale _x3 1x14 stale _x12 1x3'}
+- {series: 'holdfast_host_observable{node="host-2", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '1x40'}
+- {series: 'holdfast_host_observable{node="host-2", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '1x40'}
+- {series: 'holdfast_host_observable{node="host-3", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '1x40'}
+- {series: 'holdfast_host_observable{node="host-3", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '1x40'}
+- {series: 'holdfast_host_verdict{incident="host-1-ccbddc3e-1", node="host-1", pod="holdfast-manager-58555b9d7f-hlx27", verdict="KubeletDown"}', values: '_x5 1x3 stale'}
+- {series: 'holdfast_host_verdict{incident="host-1-ccbddc3e-1", node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv", verdict="KubeletDown"}', values: '_x5 1x3 stale'}
+- {series: 'holdfast_host_verdict{incident="host-1-ccbddc3e-1", node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv", verdict="Unknown"}', values: '_x9 1 stale'}
+- {series: 'holdfast_host_verdict{incident="host-1-ccbddc3e-2", node="host-1", pod="holdfast-manager-58555b9d7f-hlx27", verdict="Lost"}', values: '_x32 1x4 stale'}
+- {series: 'holdfast_host_verdict{incident="host-1-ccbddc3e-2", node="host-1", pod="holdfast-manager-58555b9d7f-hlx27", verdict="Silent"}', values: '_x24 1x7 stale'}
+- {series: 'holdfast_host_verdict{incident="host-1-ccbddc3e-2", node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv", verdict="Lost"}', values: '_x32 1x4 stale'}
+- {series: 'holdfast_host_verdict{incident="host-1-ccbddc3e-2", node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv", verdict="Silent"}', values: '_x25 1x6 stale'}
+- {series: 'holdfast_if_host_dies{app="ledger", mode="Enforce", namespace="shop", only_if_hung="true", outcome="StaysHeld", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoContrast"}', values: '_x32 1x4 stale'}
+- {series: 'holdfast_if_host_dies{app="ledger", mode="Enforce", namespace="shop", only_if_hung="true", outcome="StaysHeld", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoContrast"}', values: '_x32 1x4 stale'}
+- {series: 'holdfast_if_host_dies{app="ledger", mode="Enforce", namespace="shop", outcome="Moves", pod="holdfast-manager-58555b9d7f-hlx27", reason="Fenced"}', values: '1x18 stale _x11 1 stale _x4 1x3'}
+- {series: 'holdfast_if_host_dies{app="ledger", mode="Enforce", namespace="shop", outcome="Moves", pod="holdfast-manager-58555b9d7f-lnvgv", reason="Fenced"}', values: '1x19 stale _x16 1x3'}
+- {series: 'holdfast_if_host_dies{app="ledger", mode="Enforce", namespace="shop", outcome="StaysHeld", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoFencingMethod"}', values: '_x19 1x11 stale'}
+- {series: 'holdfast_if_host_dies{app="ledger", mode="Enforce", namespace="shop", outcome="StaysHeld", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoFencingMethod"}', values: '_x20 1x11 stale'}
+- {series: 'holdfast_if_host_goes_dark{app="ledger", mode="Enforce", namespace="shop", outcome="StaysHeld", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoContrast", step="RemoveObstacle"}', values: '_x32 1x4 stale'}
+- {series: 'holdfast_if_host_goes_dark{app="ledger", mode="Enforce", namespace="shop", outcome="StaysHeld", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoFencingMethod", step="AddWatchdog"}', values: '1x31 stale _x4 1x3'}
+- {series: 'holdfast_if_host_goes_dark{app="ledger", mode="Enforce", namespace="shop", outcome="StaysHeld", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoContrast", step="RemoveObstacle"}', values: '_x32 1x4 stale'}
+- {series: 'holdfast_if_host_goes_dark{app="ledger", mode="Enforce", namespace="shop", outcome="StaysHeld", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoFencingMethod", step="AddWatchdog"}', values: '1x31 stale _x4 1x3'}
+- {series: 'holdfast_incident_blocked{incident="host-1-ccbddc3e-2", node="host-1", pod="holdfast-manager-58555b9d7f-hlx27", reason="NoFencingMethod"}', values: '_x26 1x4 stale'}
+- {series: 'holdfast_incident_blocked{incident="host-1-ccbddc3e-2", node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv", reason="NoFencingMethod"}', values: '_x27 1x3 stale'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Confirmed", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Confirmed", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x30 1x9'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Fencing", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Fencing", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x31 1x8'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Holding", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Holding", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x9 1x14 2x15'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Recovering", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Recovering", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x32 1x7'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Releasing", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Releasing", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x31 1x8'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Resolved", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Resolved", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x36 1x3'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Suspected", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Suspected", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x26 1x13'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Confirmed", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Confirmed", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x30 20.928x9'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Fencing", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Fencing", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x31 5.218x8'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Holding", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Holding", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x9 21.586x14 21.889x15'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Recovering", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Recovering", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x32 2.219x7'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Releasing", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Releasing", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x31 0.963x8'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Resolved", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Resolved", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x36 21.634x3'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Suspected", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Suspected", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x26 10.86x13'}
+- {series: 'holdfast_last_observed_timestamp_seconds{pod="holdfast-manager-58555b9d7f-hlx27"}', values: '-1.5x5 28.5x5 58.5x5 88.5x5 118.5x5 148.5x5 179.5x4'}
+- {series: 'holdfast_last_observed_timestamp_seconds{pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '-1.5x5 28.5x5 58.5x5 88.5x5 118.5x5 148.5x5 179.5x4'}
+- {series: 'holdfast_leader_since_timestamp_seconds{pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '-14.1x40'}
+- {series: 'holdfast_leader{pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x40'}
+- {series: 'holdfast_leader{pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '1x40'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-hlx27", step="Confirmed"}', values: '0x25 1x4 0x9'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-hlx27", step="Fencing"}', values: '0x30 1 0x8'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-hlx27", step="Holding"}', values: '0x4 1x3 0x31'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-hlx27", step="Recovering"}', values: '0x40'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-hlx27", step="Releasing"}', values: '0x40'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-hlx27", step="Resolved"}', values: '0x31 1x4 0x3'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-hlx27", step="Suspected"}', values: '0x3 1 0x18 1x1 0x14'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-lnvgv", step="Confirmed"}', values: '0x26 1x3 0x9'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-lnvgv", step="Fencing"}', values: '0x30 1 0x8'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-lnvgv", step="Holding"}', values: '0x4 1x4 0x30'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-lnvgv", step="Recovering"}', values: '0x31 1 0x7'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-lnvgv", step="Releasing"}', values: '0x40'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-lnvgv", step="Resolved"}', values: '0x32 1x3 0x3'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-58555b9d7f-lnvgv", step="Suspected"}', values: '0x23 1x2 0x13'}
+- {series: 'holdfast_policies_proven_timestamp_seconds{pod="holdfast-manager-58555b9d7f-hlx27"}', values: '-9.5x40'}
+- {series: 'holdfast_policies_proven_timestamp_seconds{pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '-9.5x40'}
+- {series: 'holdfast_recent_fences{node="host-1", pod="holdfast-manager-58555b9d7f-hlx27"}', values: '_x31 1x9'}
+- {series: 'holdfast_recent_fences{node="host-1", pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '_x31 1x9'}
+- {series: 'holdfast_vacated_nodes{pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x31 1x4 0x3'}
+- {series: 'holdfast_vacated_nodes{pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x32 1x3 0x3'}
+- {series: 'holdfast_workloads_down{pod="holdfast-manager-58555b9d7f-hlx27"}', values: '0x23 1x7 0x8'}
+- {series: 'holdfast_workloads_down{pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '0x24 1x7 0x7'}
+- {series: 'holdfast_workloads_would_fail_over{pod="holdfast-manager-58555b9d7f-hlx27"}', values: '1x18 0x11 1 0x4 1x3'}
+- {series: 'holdfast_workloads_would_fail_over{pod="holdfast-manager-58555b9d7f-lnvgv"}', values: '1x19 0x16 1x3'}
+- {series: 'holdfast_workloads{pod="holdfast-manager-58555b9d7f-hlx27", state="Guarded"}', values: '1x40'}
+- {series: 'holdfast_workloads{pod="holdfast-manager-58555b9d7f-hlx27", state="Observed"}', values: '0x40'}
+- {series: 'holdfast_workloads{pod="holdfast-manager-58555b9d7f-hlx27", state="Unguarded"}', values: '0x40'}
+- {series: 'holdfast_workloads{pod="holdfast-manager-58555b9d7f-lnvgv", state="Guarded"}', values: '1x40'}
+- {series: 'holdfast_workloads{pod="holdfast-manager-58555b9d7f-lnvgv", state="Observed"}', values: '0x40'}
+- {series: 'holdfast_workloads{pod="holdfast-manager-58555b9d7f-lnvgv", state="Unguarded"}', values: '0x40'}
