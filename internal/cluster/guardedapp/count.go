@@ -38,7 +38,10 @@ func Count(apps []v1alpha1.GuardedStatefulApp, withoutApp []v1alpha1.Unguarded) 
 
 func hasOwnWorkload(app *v1alpha1.GuardedStatefulApp) bool {
 	accepted := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionAccepted)
-	return accepted == nil || accepted.Reason != v1alpha1.ReasonWorkloadMissing && accepted.Reason != v1alpha1.ReasonWorkloadTaken
+	if accepted == nil {
+		return true
+	}
+	return accepted.Reason != v1alpha1.ReasonWorkloadMissing && accepted.Reason != v1alpha1.ReasonWorkloadTaken
 }
 
 // WouldFailOver reports whether Holdfast would move each pod of an app off a node that died now.
