@@ -343,6 +343,10 @@ var refusals = []struct {
 		"there is one GuardConfig and its name is cluster",
 	},
 	{
+		"a rule that pauses", validConfig, []string{"spec.guard=[{namespaceSelector: {}, template: {mode: Paused}}]"},
+		"a rule's mode is Observe or Enforce: set Shadow or Paused in single apps",
+	},
+	{
 		"a budget window of one second", validConfig, []string{"spec.fenceBudget.windowSeconds=1"},
 		"spec.fenceBudget.windowSeconds in body should be greater than or equal to 60",
 	},

@@ -92,9 +92,6 @@ func TestRuleOnManyShapes(t *testing.T) {
 		}
 		return err
 	})
-	if err := s.Configure(t.Context(), `{"spec":{"guard":[{"namespaceSelector":{},"template":{"mode":"Paused"}}]}}`); !strings.Contains(fmt.Sprint(err), "Observe or Enforce") {
-		t.Errorf("a rule with the mode Paused gets the answer %v", err)
-	}
 }
 
 // installAll returns the namespaces.
