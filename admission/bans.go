@@ -4,9 +4,6 @@
 package admission
 
 import (
-	admissionv1 "k8s.io/api/admissionregistration/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
@@ -64,14 +61,11 @@ var liftFencedAddress = rule{
 
 // otherFences returns the policy for the NetworkFences of others. It reads the incidents, and so fails open.
 func otherFences(id Identity) policy {
-	allow := admissionv1.AllowAction
 	return policy{
 		name:           "holdfast-other-networkfences",
 		match:          match{csiAddons, "v1alpha1", []string{"networkfences"}, on(create, update), ""},
 		matchCondition: "!(" + id.holdfast().expression + ")",
 		variables:      []variable{{"stamp", "''"}},
 		rules:          []rule{liftFencedAddress},
-		paramKind:      &admissionv1.ParamKind{APIVersion: v1alpha1.GroupVersion.String(), Kind: "HostIncident"},
-		params:         &admissionv1.ParamRef{ParameterNotFoundAction: &allow, Selector: &metav1.LabelSelector{}},
-	}
+	}.readingIncidents()
 }

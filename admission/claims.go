@@ -179,10 +179,8 @@ func heldVolumes(id Identity) policy {
 			{"volumeHeld", "has(params.status.heldVolumes) && params.status.heldVolumes.exists(v, has(v.claim) && v.claim == " + claim + ".namespace + '/' + " + claim + ".name)"},
 		},
 		rules:                    []rule{heldVolumeLabel},
-		paramKind:                &admissionv1.ParamKind{APIVersion: v1alpha1.GroupVersion.String(), Kind: "HostIncident"},
-		params:                   &admissionv1.ParamRef{ParameterNotFoundAction: new(admissionv1.AllowAction), Selector: &metav1.LabelSelector{}},
 		replacesMutatingPolicies: true,
-	}
+	}.readingIncidents()
 }
 
 // newDrivers returns the policy for new CSIDrivers. It reads the attachments of guarded volumes, and refuses the

@@ -17,7 +17,7 @@ import (
 var attachToFencedHost = rule{
 	name:       "AttachToFencedHost",
 	operations: on(create),
-	allow: "params.spec.nodeName != object.spec.nodeName || !has(params.status) || !has(params.status.attempts) || params.status.step in " +
+	allow: "!has(params.status) || !has(params.status.attempts) || params.status.step in " +
 		quoteAll([]string{string(v1alpha1.StepClosed), string(v1alpha1.StepRetired)}) +
 		" || !params.status.attempts.exists(a, has(a.detach) && a.detach && a.state != " + quote(string(v1alpha1.AttemptFailed)) + ")",
 	message: "'attaching a volume to host ' + object.spec.nodeName + ' is refused: Holdfast has fenced it by taking its volumes away, and its old " +
@@ -28,15 +28,13 @@ var attachToFencedHost = rule{
 // cluster could be attached without Holdfast's CRDs. Until a pod is released, Holdfast's finalizer keeps its volume from being
 // attached again, with or without this policy.
 func newAttachments() policy {
-	allow := admissionv1.AllowAction
 	return policy{
-		name:      "holdfast-new-volumeattachments",
-		match:     match{"storage.k8s.io", "v1", []string{"volumeattachments"}, on(create), ""},
-		variables: []variable{{"stamp", "''"}},
-		rules:     []rule{attachToFencedHost},
-		paramKind: &admissionv1.ParamKind{APIVersion: v1alpha1.GroupVersion.String(), Kind: "HostIncident"},
-		params:    &admissionv1.ParamRef{ParameterNotFoundAction: &allow, Selector: &metav1.LabelSelector{}},
-	}
+		name:           "holdfast-new-volumeattachments",
+		match:          match{"storage.k8s.io", "v1", []string{"volumeattachments"}, on(create), ""},
+		matchCondition: "params.spec.nodeName == object.spec.nodeName",
+		variables:      []variable{{"stamp", "''"}},
+		rules:          []rule{attachToFencedHost},
+	}.readingIncidents()
 }
 
 // volumeStillMounted: A volume for one node cannot be attached to another while its VolumeAttachment is held. Its pod has

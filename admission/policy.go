@@ -10,6 +10,8 @@ import (
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
 // policy is one ValidatingAdmissionPolicy: the requests that it matches, and its rules.
@@ -72,6 +74,18 @@ var (
 type operation = admissionv1.OperationType
 
 func on(operations ...operation) []operation { return operations }
+
+// readingIncidents returns the policy with the incidents as its params. The API server evaluates it once for each, so it leaves out
+// those that are over. It selects by the absence of a label, so that it misses no incident that a manager has not labelled yet.
+func (p policy) readingIncidents() policy {
+	notOver := metav1.LabelSelectorRequirement{Key: v1alpha1.LabelOver, Operator: metav1.LabelSelectorOpDoesNotExist}
+	p.paramKind = &admissionv1.ParamKind{APIVersion: v1alpha1.GroupVersion.String(), Kind: "HostIncident"}
+	p.params = &admissionv1.ParamRef{
+		Selector:                &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{notOver}},
+		ParameterNotFoundAction: new(admissionv1.AllowAction),
+	}
+	return p
+}
 
 // object returns the policy as an API object. It sets all fields that the API server would fill with defaults, so that
 // stored and expected objects can be compared.

@@ -11,7 +11,7 @@ import (
 
 // While a pod is held, an upgrade installs changed policies only if they have a higher number.
 func TestChangedPoliciesHaveANewNumber(t *testing.T) {
-	const recorded = "30-a0164835aba7"
+	const recorded = "31-467c63987552"
 	if got := admission.Current().String(); got != recorded {
 		t.Errorf("the policies are %s and were %s: increase admission.Number, and record the new version here", got, recorded)
 	}

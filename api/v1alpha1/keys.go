@@ -126,6 +126,8 @@ const (
 	LabelLiftTest = "guard.holdfast.dev/lift-test"
 	// AnnotationBanTest on such a NetworkFence is the result of its last ban: `Untested`, `Works` or `Fails`.
 	AnnotationBanTest = "guard.holdfast.dev/ban-test"
+	// LabelOver marks a HostIncident that has ended, so that the admission policies skip it; the value is "true".
+	LabelOver = "guard.holdfast.dev/over"
 	// LabelSettled marks a HostIncident that is long over, and that the manager no longer reads live; the value is "true".
 	LabelSettled = "guard.holdfast.dev/settled"
 	// TaintOutOfService is the taint of Kubernetes that releases attachments at once.

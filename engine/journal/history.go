@@ -4,6 +4,7 @@
 package journal
 
 import (
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -51,6 +52,15 @@ func Settled(h *v1alpha1.HostIncident, window time.Duration, now time.Time) bool
 		after = max(window, evidence.RepeatedFenceWindow)
 	}
 	return s.Step.Over() && s.JournalVersion <= v1alpha1.JournalVersionNewest && !report.FollowsApps(s) && now.Sub(EndedAt(h)) >= after
+}
+
+// ConcernsNoPolicy reports whether no admission policy refuses a request because of an incident, now or later.
+func ConcernsNoPolicy(h *v1alpha1.HostIncident) bool {
+	fences := func(b v1alpha1.Ban) bool {
+		return b.AsFence != nil && b.State != v1alpha1.BanLifting && b.State != v1alpha1.BanLifted
+	}
+	stillBanned := h.Status.AfterProof != nil && slices.ContainsFunc(h.Status.AfterProof.Bans, fences)
+	return h.Status.Step.Over() && !stillBanned
 }
 
 // EndedAt returns when an incident that is over was last observed.
