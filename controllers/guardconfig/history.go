@@ -5,7 +5,6 @@ package guardconfig
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,8 +19,8 @@ import (
 // writesAtOnce lets a lower retention take effect soon, even while the lists of a long history keep the API server busy.
 const writesAtOnce = 16
 
-// tidyHistory deletes incidents that are over: for each Node all but the newest, and those that are too old. Of the others, it
-// labels those that are settled. Each write fails if the incident has changed since the cache was updated.
+// tidyHistory deletes the surplus incidents, and labels the others. Each write fails if the incident has changed since the cache was
+// updated.
 func (r *Reconciler) tidyHistory(ctx context.Context, spec v1alpha1.GuardConfigSpec) error {
 	keep, window := spec.IncidentRetention, time.Duration(spec.FenceBudget.WindowSeconds)*time.Second
 	if keep.PerNode == 0 || keep.MaxAgeSeconds == 0 || window == 0 {
@@ -32,29 +31,26 @@ func (r *Reconciler) tidyHistory(ctx context.Context, spec v1alpha1.GuardConfigS
 		return err
 	}
 	now := r.Clock.Now()
-	slices.SortFunc(incidents, func(a, b *v1alpha1.HostIncident) int { return journal.EndedAt(b).Compare(journal.EndedAt(a)) })
+	surplus := incidents.Surplus(spec, now)
 	var writes errgroup.Group
 	writes.SetLimit(writesAtOnce)
-	type series struct {
-		node        string
-		observeOnly bool
-	}
-	newer := map[series]int32{}
 	for _, h := range incidents {
-		surplus := false
-		if h.Status.Step.Over() {
-			its := series{h.Spec.NodeName, h.Spec.ObserveOnly}
-			newer[its]++
-			surplus = newer[its] > keep.PerNode || now.Sub(journal.EndedAt(h)) > time.Duration(keep.MaxAgeSeconds)*time.Second
-		}
-		switch settled := journal.Settled(h, window, now); {
-		case surplus && !incidents.StillNeed(h, spec.FenceBudget, now):
+		due := marks{over: journal.ConcernsNoPolicy(h), settled: journal.Settled(h, window, now)}
+		switch {
+		case surplus[h]:
 			writes.Go(func() error { return r.deleteIncident(ctx, h) })
-		case settled != metav1.HasLabel(h.ObjectMeta, v1alpha1.LabelSettled):
-			writes.Go(func() error { return r.labelIncident(ctx, h, settled) })
+		case due != marksOf(h):
+			writes.Go(func() error { return r.labelIncident(ctx, h, due) })
 		}
 	}
 	return writes.Wait()
+}
+
+// marks says which labels an incident has.
+type marks struct{ over, settled bool }
+
+func marksOf(h *v1alpha1.HostIncident) marks {
+	return marks{over: metav1.HasLabel(h.ObjectMeta, v1alpha1.LabelOver), settled: metav1.HasLabel(h.ObjectMeta, v1alpha1.LabelSettled)}
 }
 
 func (r *Reconciler) deleteIncident(ctx context.Context, h *v1alpha1.HostIncident) error {
@@ -62,12 +58,13 @@ func (r *Reconciler) deleteIncident(ctx context.Context, h *v1alpha1.HostInciden
 	return client.IgnoreNotFound(r.Client.Delete(ctx, gone, client.Preconditions{UID: &h.UID, ResourceVersion: &h.ResourceVersion}))
 }
 
-func (r *Reconciler) labelIncident(ctx context.Context, h *v1alpha1.HostIncident, settled bool) error {
+func (r *Reconciler) labelIncident(ctx context.Context, h *v1alpha1.HostIncident, due marks) error {
 	changed := h.DeepCopy()
-	if settled {
-		metav1.SetMetaDataLabel(&changed.ObjectMeta, v1alpha1.LabelSettled, "true")
-	} else {
-		delete(changed.Labels, v1alpha1.LabelSettled)
+	for label, has := range map[string]bool{v1alpha1.LabelOver: due.over, v1alpha1.LabelSettled: due.settled} {
+		delete(changed.Labels, label)
+		if has {
+			metav1.SetMetaDataLabel(&changed.ObjectMeta, label, "true")
+		}
 	}
 	return client.IgnoreNotFound(r.Client.Patch(ctx, changed, client.MergeFromWithOptions(h, client.MergeFromWithOptimisticLock{})))
 }

@@ -4,73 +4,61 @@
 package journal
 
 import (
-	"slices"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
-// countFencedHosts counts the hosts, without the one named except, that got an Off command or a reboot since begin which changed the
-// power state or may have. Times in the future count too. The number is not known if a newer version has written a
-// journal since begin, because that version may count differently.
+// countFencedHosts counts the hosts, without the one named except, that got a counted command since begin. Times in the future count
+// too. The number is not known if a newer version has written a journal since begin, because that version may count differently.
 func countFencedHosts(journals Incidents, begin time.Time, except string) (n int, known bool) {
-	commanded := hostsOfDeletedIncidents(journals, begin)
+	var commanded []string
 	for _, h := range journals {
 		if h.Status.JournalVersion > v1alpha1.JournalVersionNewest && (h.Status.LastObserved == nil || h.Status.LastObserved.After(begin)) {
 			return 0, false
 		}
-		if r := h.Status.Reboot; r != nil && r.State != v1alpha1.AttemptFailed && r.IntendedAt.After(begin) {
+		if lastCommand(h).After(begin) {
 			commanded = append(commanded, h.Spec.NodeName)
-		}
-		for _, a := range h.Status.Attempts {
-			if a.State != v1alpha1.AttemptFailed && a.PowerBefore != evidence.PowerOff.String() && a.IntendedAt.After(begin) {
-				commanded = append(commanded, h.Spec.NodeName)
-			}
 		}
 	}
 	return plan.CountHosts(commanded, except), true
 }
 
-// hostsOfDeletedIncidents returns the hosts of the incidents since begin whose previous episode was deleted. The deleted
-// incident may have had an Off command.
-func hostsOfDeletedIncidents(journals Incidents, begin time.Time) (hosts []string) {
-	type episode struct {
-		node, boot string
-		number     int32
+// lastCommand returns the time of the last Off command or reboot that has changed the power state or may have, in this incident or
+// in an earlier one of its boot. It is zero if there was none.
+func lastCommand(h *v1alpha1.HostIncident) (last time.Time) {
+	if earlier := h.Spec.EarlierCommandAt; earlier != nil {
+		last = earlier.Time
 	}
-	missing := map[episode]bool{} // few, however long the history is
-	for _, h := range journals {
-		if h.Spec.Episode > 1 && h.CreationTimestamp.After(begin) {
-			missing[episode{h.Spec.NodeName, h.Spec.BootID, h.Spec.Episode - 1}] = true
+	if r := h.Status.Reboot; r != nil && r.State != v1alpha1.AttemptFailed && r.IntendedAt.After(last) {
+		last = r.IntendedAt.Time
+	}
+	for _, a := range h.Status.Attempts {
+		if a.State != v1alpha1.AttemptFailed && a.PowerBefore != evidence.PowerOff.String() && a.IntendedAt.After(last) {
+			last = a.IntendedAt.Time
 		}
 	}
-	for _, h := range journals {
-		delete(missing, episode{h.Spec.NodeName, h.Spec.BootID, h.Spec.Episode})
-	}
-	for deleted := range missing {
-		hosts = append(hosts, deleted.node)
-	}
-	return hosts
+	return last
 }
 
-// StillNeed reports whether a decision may still count one of the incidents, so that it must not be deleted. The budget counts its
-// commands in the window, and its absence before a later episode. Its reboot forbids another for a day. A newer version may count more.
-func (all Incidents) StillNeed(h *v1alpha1.HostIncident, b v1alpha1.FenceBudget, now time.Time) bool {
-	window := time.Duration(b.WindowSeconds) * time.Second
-	inWindow := func(a v1alpha1.Attempt) bool { return now.Sub(a.IntendedAt.Time) < window }
-	rebooted := h.Status.Reboot != nil && now.Sub(h.Status.Reboot.IntendedAt.Time) < max(window, evidence.RepeatedFenceWindow)
-	if h.Status.JournalVersion > v1alpha1.JournalVersionNewest || rebooted || slices.ContainsFunc(h.Status.Attempts, inWindow) {
-		return true
+// commandBefore returns [v1alpha1.HostIncidentSpec.EarlierCommandAt] for a new incident. If the episode before it was deleted, that
+// may have had a command until now.
+func (all Incidents) commandBefore(next v1alpha1.HostIncidentSpec, now time.Time) *metav1.Time {
+	if next.ObserveOnly || next.Episode == 1 {
+		return nil
 	}
-	for _, later := range all {
-		next := &later.Spec
-		if next.NodeName == h.Spec.NodeName && next.BootID == h.Spec.BootID && next.Episode == h.Spec.Episode+1 && now.Sub(later.CreationTimestamp.Time) < window {
-			return true
-		}
+	previous := all.previousEpisode(next)
+	if previous == nil {
+		return &metav1.Time{Time: now}
 	}
-	return false
+	if last := lastCommand(previous); !last.IsZero() {
+		return &metav1.Time{Time: last}
+	}
+	return nil
 }
 
 // Budget returns how much of the fence budget is used, and its size. All of it is used if the number of fenced hosts is

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 )
 
@@ -20,8 +21,12 @@ func TestBudget(t *testing.T) {
 			Status: v1alpha1.HostIncidentStatus{
 				Attempts: []v1alpha1.Attempt{{State: state, PowerBefore: before, IntendedAt: metav1.Time{Time: now.Add(-ago)}}}}}
 	}
-	second := v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.Time{Time: now.Add(-time.Minute)}},
-		Spec: v1alpha1.HostIncidentSpec{NodeName: "host-1", BootID: "a", Episode: 2}}
+	// after returns only the incident that follows these, while a pod still has the hold of the first episode.
+	after := func(earlier ...v1alpha1.HostIncident) []v1alpha1.HostIncident {
+		seen := &evidence.Snapshot{Host: evidence.Host{Node: "host-1", BootID: "a"}}
+		seen.Writers = []evidence.Writer{{HeldBy: journal.Incidents{}.Next(seen, "", false, now).Name}}
+		return []v1alpha1.HostIncident{*journal.IncidentsIn(earlier).Next(seen, "", false, now.Add(-time.Second))}
+	}
 	newer := v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{JournalVersion: v1alpha1.JournalVersionNewest + 1,
 		LastObserved: &metav1.Time{Time: now.Add(-time.Minute)}}}
 	for _, c := range []struct {
@@ -36,8 +41,11 @@ func TestBudget(t *testing.T) {
 		{"Off command to a host that was off", []v1alpha1.HostIncident{off(v1alpha1.AttemptSettled, "Off", time.Minute)}, 0},
 		{"Off command that failed", []v1alpha1.HostIncident{off(v1alpha1.AttemptFailed, "On", time.Minute)}, 0},
 		{"Off command before the window", []v1alpha1.HostIncident{off(v1alpha1.AttemptSettled, "On", 2*time.Hour)}, 0},
-		{"the previous incident was deleted", []v1alpha1.HostIncident{second}, 1},
-		{"the previous incident exists", []v1alpha1.HostIncident{second, off(v1alpha1.AttemptFailed, "On", time.Minute)}, 0},
+		{"the previous incident was deleted unread", after(), 1},
+		{"it was deleted with its Off command", after(off(v1alpha1.AttemptSettled, "On", time.Minute)), 1},
+		{"so was the one after it", after(after(off(v1alpha1.AttemptSettled, "On", time.Minute))...), 1},
+		{"it was deleted with a command before the window", after(off(v1alpha1.AttemptSettled, "On", 2*time.Hour)), 0},
+		{"it was deleted with a command that had failed", after(off(v1alpha1.AttemptFailed, "On", time.Minute)), 0},
 		{"a journal of a newer version", []v1alpha1.HostIncident{newer}, 3},
 	} {
 		t.Run(c.name, func(t *testing.T) {

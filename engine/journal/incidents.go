@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -75,7 +76,7 @@ func isOfBoot(h *v1alpha1.HostIncident, host, boot string) bool {
 // Next returns a new incident for the host of a snapshot. The object is the lock for its host. Its name has the node, the
 // boot, and a number that grows with each incident of that boot. Deleted incidents count if a pod's hold still names them,
 // or the Node's taint, whose value is fencedBy.
-func (all Incidents) Next(seen *evidence.Snapshot, fencedBy string, observeOnly bool) *v1alpha1.HostIncident {
+func (all Incidents) Next(seen *evidence.Snapshot, fencedBy string, observeOnly bool, now time.Time) *v1alpha1.HostIncident {
 	host := seen.Host
 	last := episodeOf(fencedBy, host)
 	for _, w := range seen.Writers {
@@ -90,11 +91,37 @@ func (all Incidents) Next(seen *evidence.Snapshot, fencedBy string, observeOnly 
 	if observeOnly {
 		prefix += "o"
 	}
-	return &v1alpha1.HostIncident{
+	next := &v1alpha1.HostIncident{
 		ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(prefix, last+1), Labels: map[string]string{v1alpha1.LabelNoBackup: "true"}},
 		Spec: v1alpha1.HostIncidentSpec{NodeName: host.Node, NodeUID: host.NodeUID, BootID: host.BootID, SystemUUID: host.SystemUUID,
 			ProviderID: foreign.ID(host.ProviderID, maxProviderID), Episode: last + 1, ObserveOnly: observeOnly},
 	}
+	next.Spec.EarlierCommandAt = all.commandBefore(next.Spec, now)
+	return next
+}
+
+// previousEpisode returns the incident before one of the same boot, or nil.
+func (all Incidents) previousEpisode(of v1alpha1.HostIncidentSpec) *v1alpha1.HostIncident {
+	return all.find(func(h *v1alpha1.HostIncident) bool {
+		return isOfBoot(h, of.NodeName, of.BootID) && h.Spec.ObserveOnly == of.ObserveOnly && h.Spec.Episode == of.Episode-1
+	})
+}
+
+const (
+	// A node flaps once its boot has had flapsAfter incidents, while each further one begins within flapPause of the end of the last,
+	// and has not lasted for flapLength.
+	flapsAfter = 2
+	flapPause  = 10 * time.Minute
+	flapLength = 2 * time.Minute
+)
+
+// IsFlap reports whether an incident only repeats those just before it.
+func (all Incidents) IsFlap(h *v1alpha1.HostIncident, now time.Time) bool {
+	if h.Spec.Episode <= flapsAfter || hasActed(h) || now.Sub(h.CreationTimestamp.Time) >= flapLength {
+		return false
+	}
+	previous := all.previousEpisode(h.Spec)
+	return previous != nil && h.CreationTimestamp.Sub(EndedAt(previous)) < flapPause
 }
 
 // maxProviderID is the limit of the schema. The digest of a longer ID names no machine, so nothing is commanded by it.

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -100,7 +101,7 @@ func (t *Tester) objectOf(ctx context.Context, of target) (client.Object, error)
 		_, err := get("", &node)
 		host := evidence.Host{Node: node.Name, NodeUID: string(node.UID), ProviderID: node.Spec.ProviderID,
 			BootID: observation.BootID(&node), SystemUUID: observation.SystemUUID(&node)}
-		return journal.Incidents{}.Next(&evidence.Snapshot{Host: host}, "", false), err
+		return journal.Incidents{}.Next(&evidence.Snapshot{Host: host}, "", false, time.Time{}), err
 	case forecast.LabelNode, forecast.TaintFenced, forecast.TaintOutOfService:
 		return get("", &corev1.Node{})
 	case forecast.KeepAttachment, forecast.DeleteAttachment:

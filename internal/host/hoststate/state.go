@@ -90,7 +90,7 @@ func (r *Reader) NextIncident(s *State) (*v1alpha1.HostIncident, error) {
 	if !s.IncidentsRead {
 		return nil, errors.New("the incidents could not be read")
 	}
-	return s.Incidents.Next(&s.Seen, fencedBy(s.Node), r.observeOnly), nil
+	return s.Incidents.Next(&s.Seen, fencedBy(s.Node), r.observeOnly, r.Clock.Now()), nil
 }
 
 // Opened gives the state the journal of an incident that has just been created.

@@ -112,6 +112,9 @@ func (w *testCluster) createClosedIncident(letter string, episode int32, attempt
 	w.t.Helper()
 	h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: w.nodeName(letter) + "-earlier"},
 		Spec: v1alpha1.HostIncidentSpec{NodeName: w.nodeName(letter), NodeUID: string(w.node(letter).UID), SystemUUID: machine, BootID: earlierBoot, Episode: episode}}
+	if episode > 1 { // those before it are gone
+		h.Spec.EarlierCommandAt = new(metav1.Now())
+	}
 	w.create(h)
 	h.Status = v1alpha1.HostIncidentStatus{JournalVersion: v1alpha1.JournalVersionNewest, Step: v1alpha1.StepClosed, Attempts: attempts}
 	w.must(w.admin.Status().Update(w.ctx(), h))

@@ -268,8 +268,7 @@ func TestTaintOfDeletedIncidentIsRemoved(t *testing.T) {
 	l.waitFor("the incident that removed the taint is closed", stepIs(w, v1alpha1.StepClosed))
 }
 
-// TestDeletedIncidentCountsAgainstBudget: the commands of host b's deleted incident cannot be counted, so they use up a
-// budget of one.
+// TestDeletedIncidentCountsAgainstBudget: the command of host b's deleted incident uses up a budget of one.
 func TestDeletedIncidentCountsAgainstBudget(t *testing.T) {
 	t.Parallel()
 	w, l := newHungCluster(t, func(w *testCluster) { w.budget = 1 })

@@ -42,7 +42,7 @@ func TestTheLargestIncidentIsStored(t *testing.T) {
 		d.Plan.Failing = append(d.Plan.Failing, plan.Failure{Write: evidence.Write{For: time.Minute}})
 		d.Plan.Failing[i].Action, d.Plan.Failing[i].Target, d.Plan.Failing[i].Message = "DeletePod", w.UID, junk
 	}
-	incident := journal.Incidents{}.Next(&d.Seen, "", false)
+	incident := journal.Incidents{}.Next(&d.Seen, "", false, time.Time{})
 	create(t, incident)
 
 	j := journal.Leader{Self: "manager", CallDeadline: time.Second}.Continue(incident, new(memory.Host), 0)

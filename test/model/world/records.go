@@ -95,7 +95,7 @@ func (w *World) approve() {
 // incidentElsewhere stores a closed incident of another host.
 func (w *World) incidentElsewhere(host string, keep func(*journal.Journal)) {
 	seen := &evidence.Snapshot{Host: evidence.Host{Node: host}}
-	j := journal.Leader{}.Continue(w.Incidents.Next(seen, "", false), &memory.Host{}, 0)
+	j := journal.Leader{}.Continue(w.Incidents.Next(seen, "", false, w.Moment().Wall), &memory.Host{}, 0)
 	keep(j)
 	seen.Listed, seen.Journal.Name = true, j.Name()
 	grant, _ := permit.Case{Snapshot: seen}.EndIncident() // that host has no writer
