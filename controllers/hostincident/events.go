@@ -28,6 +28,19 @@ func (r *round) event(kind, reason, format string, args ...any) {
 	r.tellerAbout("")(kind, reason, format, args...)
 }
 
+// flaps reports whether the incident only repeats those just before it.
+func (r *round) flaps() bool {
+	return r.state.Journal != nil && r.state.Incidents.IsFlap(r.state.Journal.Incident(), r.reconciler.Hosts.Clock.Now())
+}
+
+// routine returns the teller for an event that every incident has. It is silent while the node flaps.
+func (r *round) routine(tell teller) teller {
+	if r.flaps() {
+		return r.tellerOnlyTo(nil)
+	}
+	return tell
+}
+
 // isFull reports whether the node has so many apps that events about each would slow their failover down.
 func (r *round) isFull() bool { return len(r.state.Apps) > plan.MaxReleases }
 
