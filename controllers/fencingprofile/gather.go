@@ -85,17 +85,17 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 		s.previous[h.NodeName] = append(s.previous[h.NodeName], h)
 	}
 	var nodes corev1.NodeList
-	if err := r.Client.List(ctx, &nodes); err != nil {
+	if err := r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
 	var profiles v1alpha1.FencingProfileList
-	if err := r.Client.List(ctx, &profiles); err != nil {
+	if err := r.Client.List(ctx, &profiles, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
 	selects := fenceprofile.Selector(&s.profile)
 	for i := range nodes.Items {
 		if selects(&nodes.Items[i]) {
-			s.nodes = append(s.nodes, nodes.Items[i])
+			s.nodes = append(s.nodes, *nodes.Items[i].DeepCopy())
 		}
 	}
 	for i := range profiles.Items {

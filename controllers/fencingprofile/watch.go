@@ -20,29 +20,35 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // SetupWithManager registers the controller. Changes of any profile's spec, results of drills, and a Node's labels or
 // boot trigger it. Secrets are not watched: they are read in each reconcile, so that is when a rotated one is used.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	all := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request {
-		var list v1alpha1.FencingProfileList
-		if err := r.Client.List(ctx, &list); err != nil {
-			return nil
-		}
-		out := make([]reconcile.Request, 0, len(list.Items))
-		for _, p := range list.Items {
-			out = append(out, reconcile.Request{NamespacedName: types.NamespacedName{Name: p.Name}})
-		}
-		return out
-	})
+	concerned := handler.EnqueueRequestsFromMapFunc(r.profilesFor)
 	return ctrl.NewControllerManagedBy(mgr).Named("fencingprofile").
 		For(&v1alpha1.FencingProfile{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, trustChanged()))).
-		Watches(&v1alpha1.FencingProfile{}, all, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		Watches(&corev1.Node{}, all, builder.WithPredicates(hostChanged())).
+		Watches(&v1alpha1.FencingProfile{}, concerned, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&corev1.Node{}, concerned, builder.WithPredicates(hostChanged())).
 		WithOptions(controller.Options{MaxConcurrentReconciles: maxConcurrentReads}). // a profile waits for its slowest device
 		Complete(r)
+}
+
+// profilesFor returns the profiles that select a Node. A change of a profile concerns all, because they may overlap.
+func (r *Reconciler) profilesFor(ctx context.Context, o client.Object) (out []reconcile.Request) {
+	var list v1alpha1.FencingProfileList
+	if err := r.Client.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
+		return nil
+	}
+	node, isNode := o.(*corev1.Node)
+	for i := range list.Items {
+		if p := &list.Items[i]; !isNode || fenceprofile.Selector(p)(node) {
+			out = append(out, reconcile.Request{NamespacedName: types.NamespacedName{Name: p.Name}})
+		}
+	}
+	return out
 }
 
 // trustChanged passes the events of profiles in which a drill has verified or refuted a device.
