@@ -180,7 +180,11 @@ func (r *Reconciler) readState(ctx context.Context, namespace string, known note
 		return nil, err
 	}
 	s.gatherMisses(ctx)
-	s.hosts, err = r.gatherHosts(ctx, append(placed, s.volumeUsers...))
+	incidentsFrom := client.Reader(r.Client)
+	if len(markable) > 0 || len(placed) > 0 { // a pod may be admitted or replaced
+		incidentsFrom = r.Live
+	}
+	s.hosts, err = r.gatherHosts(ctx, incidentsFrom, append(placed, s.volumeUsers...))
 	return s, err
 }
 
@@ -253,12 +257,12 @@ func (r *Reconciler) gatherApps(ctx context.Context, s *state, pods []corev1.Pod
 }
 
 // gatherHosts reads live the Nodes that these pods run on or are bound to, and why no pod may be admitted there.
-func (r *Reconciler) gatherHosts(ctx context.Context, pods []*corev1.Pod) (placement.Hosts, error) {
+func (r *Reconciler) gatherHosts(ctx context.Context, incidentsFrom client.Reader, pods []*corev1.Pod) (placement.Hosts, error) {
 	names, err := r.nodeNamesOf(ctx, pods)
 	if err != nil || len(names) == 0 {
 		return placement.Hosts{}, err
 	}
-	incidents, err := history.List(ctx, r.Live)
+	incidents, err := history.List(ctx, incidentsFrom)
 	if err != nil {
 		return nil, fmt.Errorf("list incidents: %w", err)
 	}

@@ -387,7 +387,7 @@ func TestGateDecidesAfterDelay(t *testing.T) {
 	s.reconcile(r)
 	reads := 0
 	r.Live = interceptor.NewClient(s.api, interceptor.Funcs{List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
-		if reads++; reads == 2 { // of the incidents, after the last read of the pods
+		if reads++; reads == 1 { // of the incidents, after the last read of the pods
 			s.clock.Step(time.Minute)
 		}
 		return c.List(ctx, list, opts...)

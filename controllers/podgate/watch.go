@@ -5,6 +5,7 @@ package podgate
 
 import (
 	"context"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -21,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
@@ -44,11 +46,6 @@ type watch struct {
 
 func (r *Reconciler) watches() []watch {
 	everybody := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request { return r.waitingNamespaces(ctx) })
-	ofPod := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
-		// Its own namespace is included even if the pod no longer waits, because its admission may still be recorded
-		// there.
-		return append(r.waitingNamespaces(ctx), reconcile.Request{NamespacedName: types.NamespacedName{Name: o.GetNamespace()}})
-	})
 	claims := predicate.NewPredicateFuncs(func(o client.Object) bool {
 		p, ok := o.(*corev1.Pod)
 		return ok && (len(podfacts.ClaimsOf(p)) > 0 || placement.Gated(p))
@@ -56,12 +53,35 @@ func (r *Reconciler) watches() []watch {
 	edited := predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{})
 	holds := predicate.NewPredicateFuncs(isExclusive)
 	holds.UpdateFunc = func(e event.UpdateEvent) bool { return isExclusive(e.ObjectOld) != isExclusive(e.ObjectNew) }
+	inForce := func(o client.Object) bool { return o.(*v1alpha1.HostIncident).InForce() }
+	opensOrEnds := predicate.NewPredicateFuncs(inForce)
+	opensOrEnds.UpdateFunc = func(e event.UpdateEvent) bool { return inForce(e.ObjectOld) != inForce(e.ObjectNew) }
 	return []watch{
-		{&corev1.Pod{}, claims, ofPod},
-		{&v1alpha1.HostIncident{}, predicate.Funcs{}, everybody},
+		{&corev1.Pod{}, claims, handler.EnqueueRequestsFromMapFunc(r.namespacesOnVolumesOf)},
+		{&v1alpha1.HostIncident{}, opensOrEnds, everybody},
 		{&v1alpha1.GuardedStatefulApp{}, edited, everybody},
 		{&storagev1.VolumeAttachment{}, holds, everybody},
 	}
+}
+
+// namespacesOnVolumesOf returns the namespace of a pod, and those with a claim on one of its volumes.
+func (r *Reconciler) namespacesOnVolumesOf(ctx context.Context, pod client.Object) []reconcile.Request {
+	var claims []string
+	for _, claim := range podfacts.ClaimsOf(pod.(*corev1.Pod)) {
+		claims = append(claims, pod.GetNamespace()+"/"+claim)
+	}
+	out := []reconcile.Request{{NamespacedName: types.NamespacedName{Name: pod.GetNamespace()}}}
+	index, err := storage.ReadClaimIndex(ctx, r.Client, claims)
+	if err != nil {
+		return out // the others are reconciled by their timer
+	}
+	for _, claim := range claims {
+		for _, alias := range index.SameVolume(claim) {
+			namespace, _, _ := strings.Cut(alias, "/")
+			out = append(out, reconcile.Request{NamespacedName: types.NamespacedName{Name: namespace}})
+		}
+	}
+	return out
 }
 
 // waitingNamespaces returns the namespaces with waiting pods.
