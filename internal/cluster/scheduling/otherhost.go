@@ -56,6 +56,9 @@ func (o OtherHosts) WhyNone(ctx context.Context, pod *corev1.Pod, workload *work
 	if err != nil {
 		return "", err
 	}
+	if o.Nodes, err = o.nodes(ctx); err != nil || o.suitsMany(next) {
+		return "", err
+	}
 	host, unfit, err := o.firstFit(ctx, next, nil)
 	if host != "" || err != nil {
 		return "", err
@@ -112,25 +115,17 @@ func (o OtherHosts) successorOf(ctx context.Context, pod *corev1.Pod, workload *
 
 // firstFit returns the first host that takes a pod beside those that have arrived before it, or else why none does.
 func (o OtherHosts) firstFit(ctx context.Context, next successor, arrived map[string][]successor) (host string, unfit unfitHosts, err error) {
-	nodes := corev1.NodeList{Items: o.Nodes}
-	if o.Nodes == nil {
-		if err := o.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
-			return "", unfit, err
-		}
+	nodes, err := o.nodes(ctx)
+	if err != nil {
+		return "", unfit, err
 	}
 	asked := 0
-	for i := range nodes.Items {
-		n := &nodes.Items[i]
+	for i := range nodes {
+		n := &nodes[i]
 		if n.Name == next.from {
 			continue
 		}
-		why := misfit{why: next.needs.WhyUnfit(n)}
-		if next.named != "" && n.Name != next.named {
-			why.why = "is not the node that its template names"
-		}
-		if why.why == "" && o.HasIncident(n.Name) {
-			why.why = "has an open incident"
-		}
+		why := misfit{why: o.whyUnsuited(n, next)}
 		if why.why == "" && asked < maxFullHosts {
 			asked++
 			if why, err = o.unfitBeside(ctx, n.Name, next, arrived[n.Name]); err != nil {
@@ -143,6 +138,38 @@ func (o OtherHosts) firstFit(ctx context.Context, next successor, arrived map[st
 		unfit.add(n.Name, why)
 	}
 	return "", unfit, nil
+}
+
+func (o OtherHosts) nodes(ctx context.Context) ([]corev1.Node, error) {
+	if o.Nodes != nil {
+		return o.Nodes, nil
+	}
+	var all corev1.NodeList
+	err := o.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy)
+	return all.Items, err
+}
+
+// whyUnsuited says why a host would not take a pod, whatever room it has.
+func (o OtherHosts) whyUnsuited(n *corev1.Node, next successor) string {
+	if next.named != "" && n.Name != next.named {
+		return "is not the node that its template names"
+	}
+	why := next.needs.WhyUnfit(n)
+	if why == "" && o.HasIncident(n.Name) {
+		return "has an open incident"
+	}
+	return why
+}
+
+// suitsMany reports whether more hosts suit a pod than are asked for their room. No answer of theirs would then change the result.
+func (o OtherHosts) suitsMany(next successor) bool {
+	suited := 0
+	for i := 0; i < len(o.Nodes) && suited <= maxFullHosts; i++ {
+		if n := &o.Nodes[i]; n.Name != next.from && o.whyUnsuited(n, next) == "" {
+			suited++
+		}
+	}
+	return suited > maxFullHosts
 }
 
 // misfit says why a host does not take a pod. The zero value means that it does.

@@ -163,6 +163,15 @@ func TestWhyNoOtherHostNamesTheFirstThree(t *testing.T) {
 	}
 }
 
+func TestNoRoomIsReadAmongManyHosts(t *testing.T) {
+	others, pod := pinnedAmong(12)
+	others.HasIncident = func(string) bool { return false }
+	pod.Spec.NodeSelector = nil
+	if got, err := others.WhyNone(t.Context(), pod, nil); got != "" || err != nil { // it has no live reader
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
 // BenchmarkWhyNoOtherHost measures the worst case, in which every host has to be looked at.
 func BenchmarkWhyNoOtherHost(b *testing.B) {
 	others, pod := pinnedAmong(2500)

@@ -68,7 +68,7 @@ func (o OtherHosts) readRoom(ctx context.Context, host string) (room, error) {
 	var pods corev1.PodList
 	nodeRead := make(chan error, 1)
 	go func() { nodeRead <- o.Live.Get(ctx, client.ObjectKey{Name: host}, &n) }()
-	if err := errors.Join(o.Live.List(ctx, &pods, client.MatchingFields{indexed.PodNode: host}), <-nodeRead); err != nil {
+	if err := errors.Join(o.Live.List(ctx, &pods, client.MatchingFields{indexed.PodNode: host}, client.UnsafeDisableDeepCopy), <-nodeRead); err != nil {
 		return room{}, err
 	}
 	found := room{allocatable: n.Status.Allocatable}
