@@ -21,7 +21,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/selection"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -44,23 +43,6 @@ const (
 	// TimeoutSetting says for how many seconds a write waits for a replica.
 	TimeoutSetting = "engine-replica-timeout"
 )
-
-// replica has the fields of a Replica that matter here.
-type replica struct {
-	metav1.ObjectMeta `json:"metadata"`
-	Spec              struct {
-		VolumeName  string `json:"volumeName"`
-		NodeID      string `json:"nodeID"`
-		DataEngine  string `json:"dataEngine"`
-		DesireState string `json:"desireState"`
-		Active      bool   `json:"active"`
-		// HealthyAt is empty until the replica has all data. Longhorn clears both times when it begins to rebuild it.
-		HealthyAt string `json:"healthyAt"`
-		FailedAt  string `json:"failedAt"`
-		// LastFailedAt stays when Longhorn takes the replica into use again.
-		LastFailedAt string `json:"lastFailedAt"`
-	} `json:"spec"`
-}
 
 // Reader reads from the manager's cache, and Longhorn's own objects from the API server.
 type Reader struct{ Cache, Live client.Reader }
@@ -110,7 +92,7 @@ func (r Reader) Replicas(ctx context.Context, host string, attached []storagev1.
 	return found
 }
 
-func (r replica) addTo(v *evidence.ReplicatedVolume, host string) {
+func (r *Replica) addTo(v *evidence.ReplicatedVolume, host string) {
 	v.InUse = v.InUse || r.Spec.DesireState == "running"
 	switch {
 	case r.Spec.HealthyAt == "" || r.DeletionTimestamp != nil:
@@ -143,7 +125,7 @@ func (r Reader) SetBackTo(ctx context.Context, host string, stale []string) (ear
 	all, err := r.list(ctx, host, nil)
 	for _, one := range all {
 		failed := timeOf(one.Spec.LastFailedAt)
-		isOriginal := func(other replica) bool {
+		isOriginal := func(other Replica) bool {
 			return other.Spec.VolumeName == one.Spec.VolumeName && other.Spec.NodeID == host && other.isGoodSince(failed)
 		}
 		revived := slices.Contains(stale, one.Name) && one.isGoodSince(failed) && !slices.ContainsFunc(all, isOriginal)
@@ -155,12 +137,12 @@ func (r Reader) SetBackTo(ctx context.Context, host string, stale []string) (ear
 }
 
 // isGoodSince reports whether the replica is good, and has not been rebuilt after a time.
-func (r replica) isGoodSince(at time.Time) bool {
+func (r *Replica) isGoodSince(at time.Time) bool {
 	return r.Spec.FailedAt == "" && r.Spec.HealthyAt != "" && !timeOf(r.Spec.HealthyAt).After(at)
 }
 
 // list returns all replicas of these volumes, and of those that have a replica on the host.
-func (r Reader) list(ctx context.Context, host string, volumes []string) ([]replica, error) {
+func (r Reader) list(ctx context.Context, host string, volumes []string) ([]Replica, error) {
 	local, err := r.listBy(ctx, LabelNode, host)
 	for _, one := range local {
 		volumes = append(volumes, one.Spec.VolumeName)
@@ -171,22 +153,14 @@ func (r Reader) list(ctx context.Context, host string, volumes []string) ([]repl
 	return r.listBy(ctx, LabelVolume, volumes...)
 }
 
-func (r Reader) listBy(ctx context.Context, label string, values ...string) ([]replica, error) {
+func (r Reader) listBy(ctx context.Context, label string, values ...string) ([]Replica, error) {
 	among, err := labels.NewRequirement(label, selection.In, slices.Compact(slices.Sorted(slices.Values(values))))
 	if err != nil {
 		return nil, err
 	}
-	list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": APIVersion, "kind": "ReplicaList"}}
-	if err := r.Live.List(ctx, list, client.MatchingLabelsSelector{Selector: labels.NewSelector().Add(*among)}); err != nil {
-		return nil, err
-	}
-	all := make([]replica, len(list.Items))
-	for i, item := range list.Items {
-		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, &all[i]); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
+	var list ReplicaList
+	err = r.Live.List(ctx, &list, client.MatchingLabelsSelector{Selector: labels.NewSelector().Add(*among)})
+	return list.Items, err
 }
 
 // isGuarded takes a volume for guarded if the cache cannot tell.

@@ -5,6 +5,7 @@ package longhorn_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -38,7 +39,7 @@ type objects struct {
 }
 
 func (o objects) List(_ context.Context, to client.ObjectList, opts ...client.ListOption) error {
-	list, selector := to.(*unstructured.UnstructuredList), (&client.ListOptions{}).ApplyOptions(opts).LabelSelector
+	list, selector := &unstructured.UnstructuredList{}, (&client.ListOptions{}).ApplyOptions(opts).LabelSelector
 	for one := range strings.FieldsSeq(o.replicas) {
 		node, state, _ := strings.Cut(one, ":")
 		spec := map[string]any{"volumeName": "v", "nodeID": node, "active": state != "inactive", "healthyAt": "2025-01-01T00:00:00Z", "dataEngine": "v1"}
@@ -64,7 +65,8 @@ func (o objects) List(_ context.Context, to client.ObjectList, opts ...client.Li
 			list.Items = append(list.Items, r)
 		}
 	}
-	return o.err
+	text, err := list.MarshalJSON()
+	return errors.Join(err, json.Unmarshal(text, to), o.err)
 }
 
 func (o objects) Get(_ context.Context, _ client.ObjectKey, to client.Object, _ ...client.GetOption) error {

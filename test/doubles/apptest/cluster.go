@@ -29,6 +29,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
 	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
@@ -137,7 +138,7 @@ func NewBudget(name string) *policyv1.PodDisruptionBudget {
 func (c *Cluster) newClient(t *testing.T) client.WithWatch {
 	t.Helper()
 	scheme := runtime.NewScheme()
-	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
+	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme), longhorn.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
 	mapper := meta.NewDefaultRESTMapper(nil)

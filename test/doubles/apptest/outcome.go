@@ -22,6 +22,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
 	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
@@ -57,7 +58,7 @@ func (c *Cluster) Reconcile(t *testing.T) *Outcome {
 			if list.GetObjectKind().GroupVersionKind().Kind == "VolumeSnapshotClassList" && c.ClassesError != nil {
 				return c.ClassesError
 			}
-			if list.GetObjectKind().GroupVersionKind().Kind == "ReplicaList" && c.ReplicasError != nil {
+			if _, ofReplicas := list.(*longhorn.ReplicaList); ofReplicas && c.ReplicasError != nil {
 				return c.ReplicasError
 			}
 			return api.List(ctx, list, opts...)
