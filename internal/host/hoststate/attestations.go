@@ -21,7 +21,7 @@ import (
 func (l *look) gatherAttestations(ctx context.Context) {
 	at := l.Clock.Instant()
 	shared := l.sharedReads.Batch(l.Live)
-	shared.WillListShared(ctx, &v1alpha1.HostAttestationList{})
+	shared.WillList(ctx, &v1alpha1.HostAttestationList{})
 	var list v1alpha1.HostAttestationList
 	if _, err := request(ctx, func(c context.Context) error { return shared.List(c, &list) }); err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot list attestations; they do not count in this reconcile")

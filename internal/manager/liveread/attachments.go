@@ -19,13 +19,37 @@ import (
 // The API server cannot select VolumeAttachments by host, and only a whole list is sure to have one that was made a moment ago.
 // Decoding that list costs several times as much as receiving it, so this file decodes only the items that are needed.
 
-// OnHosts is an option for a list of VolumeAttachments. A reader may leave out those whose host it does not pass.
-type OnHosts func(host string) bool
+// OnHosts is an option for a list of VolumeAttachments. A reader may leave out those of other hosts.
+type OnHosts struct{ *Hosts }
+
+// Hosts counts who needs the attachments of each host. Each is counted before it asks for a list, and until it has the result.
+type Hosts struct {
+	mu     sync.Mutex
+	byName map[string]int
+}
+
+// Add changes the count of a host by n.
+func (h *Hosts) Add(host string, n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.byName == nil {
+		h.byName = map[string]int{}
+	}
+	if h.byName[host] += n; h.byName[host] == 0 {
+		delete(h.byName, host)
+	}
+}
+
+func (h *Hosts) has(host string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.byName[host] > 0
+}
 
 // ApplyToList implements client.ListOption.
 func (OnHosts) ApplyToList(*client.ListOptions) {}
 
-// Attachments is a live reader that heeds [OnHosts], if that is the only option.
+// Attachments is a live reader that heeds [OnHosts] if that is the first option, and then no other.
 type Attachments struct {
 	client.Reader
 	// Storage is a client of storage.k8s.io/v1.
@@ -36,7 +60,7 @@ var answers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // List implements client.Reader.
 func (r Attachments) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
-	if into, is := list.(*storagev1.VolumeAttachmentList); is && len(opts) == 1 {
+	if into, is := list.(*storagev1.VolumeAttachmentList); is && len(opts) > 0 {
 		if wanted, is := opts[0].(OnHosts); is {
 			return r.list(ctx, into, wanted)
 		}
@@ -64,7 +88,7 @@ func (r Attachments) list(ctx context.Context, into *storagev1.VolumeAttachmentL
 	into.Items = nil
 	return eachAt(envelope, itemsOfList, func(item []byte) error {
 		keep := false
-		if err := eachAt(item, hostOfItem, func(host []byte) error { keep = wanted(string(host)); return nil }); err != nil || !keep {
+		if err := eachAt(item, hostOfItem, func(host []byte) error { keep = wanted.has(string(host)); return nil }); err != nil || !keep {
 			return err
 		}
 		into.Items = append(into.Items, storagev1.VolumeAttachment{})

@@ -37,10 +37,16 @@ func TestListOfAttachmentsIsWholeOrFails(t *testing.T) {
 	for length := range len(whole) + 1 {
 		lengths <- length
 		var got storagev1.VolumeAttachmentList
-		err := reader.List(t.Context(), &got, OnHosts(func(host string) bool { return host == "a" }))
+		err := reader.List(t.Context(), &got, onHost("a"))
 		complete := equality.Semantic.DeepEqual(got.Items, []storagev1.VolumeAttachment{all.Items[0], all.Items[2]})
 		if err == nil && !complete || err != nil && length == len(whole) {
 			t.Errorf("%d of %d bytes give %v and the error %v", length, len(whole), got.Items, err)
 		}
 	}
+}
+
+func onHost(name string) OnHosts {
+	one := OnHosts{&Hosts{}}
+	one.Add(name, 1)
+	return one
 }

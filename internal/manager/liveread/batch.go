@@ -33,6 +33,8 @@ type pendingRead struct {
 	done   chan struct{}
 	object any // an object or a list
 	err    error
+	// askers is how many requests a shared read answers.
+	askers int
 }
 
 // Batch returns a new batch of reads from api.
@@ -45,8 +47,13 @@ func (b *Batch) WillGet(ctx context.Context, key client.ObjectKey, object client
 	b.start(ctx, getKey(key, object), object, func(c context.Context) error { return b.Reader.Get(c, key, object) })
 }
 
-// WillList starts to read a list, and then calls trim with it.
-func (b *Batch) WillList(ctx context.Context, list client.ObjectList, trim func(), opts ...client.ListOption) {
+// WillList starts to read a list. Nobody may change its objects.
+func (b *Batch) WillList(ctx context.Context, list client.ObjectList, opts ...client.ListOption) {
+	b.WillListAndTrim(ctx, list, func() {}, append(opts, client.UnsafeDisableDeepCopy)...)
+}
+
+// WillListAndTrim starts to read a list, and then calls trim.
+func (b *Batch) WillListAndTrim(ctx context.Context, list client.ObjectList, trim func(), opts ...client.ListOption) {
 	b.start(ctx, listKey(list, opts), list, func(c context.Context) error {
 		defer trim()
 		return b.Reader.List(c, list, opts...)
@@ -56,13 +63,10 @@ func (b *Batch) WillList(ctx context.Context, list client.ObjectList, trim func(
 // WillGetShared is WillGet for an object that other batches read too. Nobody may change the result.
 func (b *Batch) WillGetShared(ctx context.Context, key client.ObjectKey, empty client.Object) {
 	what := getKey(key, empty)
-	b.pending[what] = b.shared.request(ctx, what, func() any { return empty.DeepCopyObject() }, func(c context.Context, o any) error { return b.Reader.Get(c, key, o.(client.Object)) })
-}
-
-// WillListShared is the same for all objects of a kind. The options of any one of those who share the list are used.
-func (b *Batch) WillListShared(ctx context.Context, empty client.ObjectList, opts ...client.ListOption) {
-	what := listKey(empty, nil)
-	b.pending[what] = b.shared.request(ctx, what, func() any { return empty.DeepCopyObject() }, func(c context.Context, o any) error { return b.Reader.List(c, o.(client.ObjectList), opts...) })
+	b.pending[what] = b.shared.request(ctx, what, Timeout, func(c context.Context) (any, error) {
+		object := empty.DeepCopyObject().(client.Object)
+		return object, b.Reader.Get(c, key, object)
+	})
 }
 
 // incidentsKey names the read of all incidents.
@@ -70,9 +74,9 @@ const incidentsKey = "incidents"
 
 // WillListIncidents is the same for [history.List].
 func (b *Batch) WillListIncidents(ctx context.Context) {
-	b.pending[incidentsKey] = b.shared.request(ctx, incidentsKey, func() any { return new(journal.Incidents) }, func(c context.Context, into any) (err error) {
-		*into.(*journal.Incidents), err = history.List(c, b.Reader)
-		return err
+	b.pending[incidentsKey] = b.shared.request(ctx, incidentsKey, Timeout, func(c context.Context) (any, error) {
+		all, err := history.List(c, b.Reader)
+		return &all, err
 	})
 }
 
@@ -111,18 +115,25 @@ func (b *Batch) take(ctx context.Context, what string, into any) (asked bool, er
 		return false, nil
 	}
 	delete(b.pending, what)
+	if err := q.await(ctx, true); err != nil {
+		return true, err
+	}
+	reflect.ValueOf(into).Elem().Set(reflect.ValueOf(q.object).Elem())
+	return true, nil
+}
+
+// await returns the read's error once it has ended. A brief read is awaited beyond the deadline of the context: it has a time limit
+// of its own, which for a shared read begins only after the read before it.
+func (q *pendingRead) await(ctx context.Context, brief bool) error {
 	select {
 	case <-q.done:
 	case <-ctx.Done():
-		if errors.Is(ctx.Err(), context.Canceled) {
-			return true, ctx.Err()
+		if !brief || errors.Is(ctx.Err(), context.Canceled) {
+			return ctx.Err()
 		}
-		<-q.done // it has its own Timeout, which for a shared read begins only after the read before it
+		<-q.done
 	}
-	if q.err == nil {
-		reflect.ValueOf(into).Elem().Set(reflect.ValueOf(q.object).Elem())
-	}
-	return true, q.err
+	return q.err
 }
 
 // Get implements client.Reader.

@@ -12,10 +12,9 @@ func TestSharedReadBeginsAfterItWasAskedFor(t *testing.T) {
 	var shared Shared
 	begun, answer := make(chan struct{}), make(chan int)
 	ask := func() *pendingRead {
-		return shared.request(t.Context(), "list", func() any { return new(int) }, func(_ context.Context, into any) error {
+		return shared.request(t.Context(), "list", Timeout, func(context.Context) (any, error) {
 			begun <- struct{}{}
-			*into.(*int) = <-answer
-			return nil
+			return new(<-answer), nil
 		})
 	}
 	first := ask()

@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"math"
 	"net/http"
+	"reflect"
 	"sync"
 	"time"
 
@@ -47,6 +48,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/liveread"
 	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
@@ -58,6 +60,31 @@ type Process struct {
 	mu sync.Mutex
 	// writesLeft is how many more writes the process gets out before it dies.
 	writesLeft int
+	// reads counts those past the cache, by the Go type that was asked for.
+	reads map[reflect.Type]int
+}
+
+func (m *Process) get(ctx context.Context, c client.WithWatch, key client.ObjectKey, into client.Object, opts ...client.GetOption) error {
+	m.countRead(into)
+	return c.Get(ctx, key, into, opts...)
+}
+
+func (m *Process) list(ctx context.Context, c client.WithWatch, into client.ObjectList, opts ...client.ListOption) error {
+	m.countRead(into)
+	return c.List(ctx, into, opts...)
+}
+
+func (m *Process) countRead(of runtime.Object) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.reads[reflect.TypeOf(of)]++
+}
+
+// LiveReads returns how often the process has read an object or a list like this one past its cache.
+func (m *Process) LiveReads(like runtime.Object) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.reads[reflect.TypeOf(like)]
 }
 
 var errDead = errors.New("the process has died")
@@ -109,8 +136,10 @@ func (noNetwork) RoundTrip(*http.Request) (*http.Response, error) {
 // StartManager starts a process whose cache lags by a different time for each kind.
 func (c *Cluster) StartManager() {
 	ctx, cancel := context.WithCancel(c.T.Context())
-	m := &Process{cancel: cancel, ended: make(chan error, 1), writesLeft: math.MaxInt}
-	api := interceptor.NewClient(c.API, aroundWrites(m.write))
+	m := &Process{cancel: cancel, ended: make(chan error, 1), writesLeft: math.MaxInt, reads: map[reflect.Type]int{}}
+	hooks := aroundWrites(m.write)
+	hooks.Get, hooks.List = m.get, m.list
+	api := interceptor.NewClient(c.API, hooks)
 	salt := c.Random.Uint32()
 	mgr, err := ctrl.NewManager(&rest.Config{Host: "api.invalid", Transport: noNetwork{}}, ctrl.Options{
 		Scheme: api.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true)},
@@ -157,7 +186,7 @@ func setUpControllers(mgr ctrl.Manager, api client.Reader, hardware *Hardware) e
 	const self = "manager"
 	cached := mgr.GetClient()
 	steady := monotonic.NewClock(clock.RealClock{})
-	live := history.Reader{Reader: api, Cache: cached, Clock: steady}
+	live := history.Reader{Reader: &liveread.Lists{Reader: api, Clock: steady}, Cache: cached, Clock: steady}
 	toHosts := make(chan event.GenericEvent, 1024)
 	toApps := make(chan event.GenericEvent, 1024)
 	changed := func(host string) {
