@@ -85,6 +85,23 @@ var beforeMoreReleases = checks[*Facts]{
 	}, next: nextFencing},
 }
 
+// InFirstTurn reports whether fewer pods have left the host than one turn releases. The deletions then go one after the other, so
+// that a sign of life can stop them halfway.
+func (d *Decision) InFirstTurn() bool {
+	j := d.Seen.Journal
+	return j.Pods-len(j.UnreleasedPods) < MaxReleases
+}
+
+// OnlyReleases reports whether the first turn is over, and the plan at most goes on with the pods and the proof that the stored journal
+// has. Such a plan changes no pod before it deletes it, so it needs no second reading.
+func (d *Decision) OnlyReleases() bool {
+	j := d.Seen.Journal
+	isNew := func(a Action) bool {
+		return a.Kind != Detach && (a.Kind != DeletePod || !slices.Contains(j.UnreleasedPods, a.Target))
+	}
+	return j.ProofRecorded && !d.InFirstTurn() && !slices.ContainsFunc(d.Plan.Actions, isNew)
+}
+
 // Overtaken reports whether the reading of a device has got too old since this decision, or the host has shown life. now is its
 // snapshot with all that has arrived since without a request.
 func (d *Decision) Overtaken(now evidence.Snapshot) bool {

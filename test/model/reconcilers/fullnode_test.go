@@ -68,6 +68,26 @@ func TestRequestsGrowWithThePods(t *testing.T) {
 	}
 }
 
+// TestFullNodeIsReadOnceForEachTurn counts from the first of 60 pods that is gone to the last.
+func TestFullNodeIsReadOnceForEachTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const apps = 60
+		s, api := newStory(t)
+		s.setUp(fmt.Sprintf("%d more apps; device ipmi", apps))
+		s.say("host loses power")
+		s.await("the first release", time.Minute, func() bool { return len(s.Pods) < apps })
+		clear(api().requests)
+		s.await("the last release", time.Minute, func() bool { return len(s.Pods) == 0 })
+		readings, requests := api().requests["read VolumeAttachment"], 0
+		for _, n := range api().requests {
+			requests += n
+		}
+		t.Log(readings, requests, api().requests)
+		s.check(readings > 0 && readings <= 7 && requests <= 500, fmt.Sprintf("%d readings and these requests: %v", readings, api().requests))
+	})
+}
+
 // cutOff leads to a false proof.
 const cutOff = "host loses the API; host cannot be reached; device ipmi says Off; device ipmi ignores commands"
 
@@ -115,6 +135,34 @@ func TestReleasesStopInTheMiddle(t *testing.T) {
 			s.Violations = nil // the device has lied
 		})
 	}
+}
+
+// TestLifeDuringDetachesStopsALaterTurn lets a host that falsely reads Off show life after the only reading of its second turn.
+func TestLifeDuringDetachesStopsALaterTurn(t *testing.T) {
+	const apps = 3 * plan.MaxReleases
+	var detaches atomic.Int32
+	secondTurnIsSlow := func(w world.Write) time.Duration {
+		later := w.Verb == "delete" && w.Kind == "VolumeAttachment" && detaches.Add(1) > plan.MaxReleases
+		return when(later, 2*world.Tick)
+	}
+	onSlowAPI(t, "the host answers", secondTurnIsSlow, func(s *slowStory) {
+		s.setUp(fmt.Sprintf("%d more apps; device ipmi", apps))
+		podsThen := 0
+		var watch func()
+		watch = func() {
+			if detaches.Load() > plan.MaxReleases {
+				podsThen = len(s.Pods)
+				s.mustExecute("host can be reached")
+			} else {
+				s.Schedule(world.Tick, watch)
+			}
+		}
+		watch()
+		s.say(cutOff)
+		s.run(time.Minute)
+		s.check(podsThen > 0 && len(s.Pods) == podsThen, fmt.Sprintf("%d pods were there at the sign of life, and %d in the end", podsThen, len(s.Pods)))
+		s.Violations = nil // the device has lied
+	})
 }
 
 // TestReleasesOutlastACrash lets the leader die after each number of releases, or the host boot. All apps must come back.
