@@ -131,7 +131,10 @@ func (r *Reconciler) markPods(ctx context.Context, s *state) error {
 			}
 			metav1.SetMetaDataLabel(&p.ObjectMeta, v1alpha1.LabelApp, app)
 		}
-		s.markTraffic(p)
+		// A pod that is starting has no endpoint to keep, and the writes of the scheduler and the kubelet would make the patch fail.
+		if p.Status.Phase != corev1.PodPending {
+			s.markTraffic(p)
+		}
 		if maps.Equal(base.Labels, p.Labels) {
 			continue
 		}
