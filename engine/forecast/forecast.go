@@ -83,6 +83,8 @@ type Pod struct {
 	// SnapshotWithin and StartsWithin are how long its restore point and its start may take.
 	SnapshotWithin, StartsWithin time.Duration
 	Volumes                      []evidence.Volume
+	// Attacher is the longest [AttacherQueue] of its volumes.
+	Attacher Term
 	// Refusals are the writes of its failover that would fail, the gravest first.
 	Refusals []Refusal
 }

@@ -62,6 +62,9 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 	if t := h.storageTerm(p, reason); t.Takes > 0 {
 		terms = append(terms, t)
 	}
+	if p.Attacher.Takes > 0 {
+		terms = append(terms, p.Attacher)
+	}
 	if reason == ReasonBlocklisted {
 		terms = append(terms, attachmentsChecked)
 	}
@@ -84,6 +87,9 @@ func (h Host) OnceGone(p Pod) (r Result, trusted bool) {
 	r = Result{Outcome: Moves, Terms: []Term{{Setting: "the report of the cloud controller", Takes: cloudControllerLooksAfter}}}
 	if t := h.storageTerm(p, ReasonFenced); t.Takes > 0 {
 		r.Terms = append(r.Terms, t)
+	}
+	if p.Attacher.Takes > 0 {
+		r.Terms = append(r.Terms, p.Attacher)
 	}
 	r.Terms = append(r.Terms, Term{Setting: "health.startupSeconds", Takes: p.StartsWithin})
 	r.Message = fmt.Sprintf("the pod serves on another node within %s", r.Within())

@@ -57,10 +57,12 @@ func (h Host) WithTypical(r Result, p Pod, withAgents bool) Result {
 // TypicalOnceGone is Typical for the forecast of OnceGone.
 func (h Host) TypicalOnceGone(p Pod) time.Duration { return usuallyReportedGone + h.usuallyMoved(p) }
 
-// usuallyMoved counts the whole wait of the storage, which is mostly a timeout. A ban runs beside the mount.
+// usuallyMoved counts the whole wait of the storage, which is mostly a timeout. A ban runs beside the mount. The pod
+// is taken to be in the middle of the attacher's queue.
 func (h Host) usuallyMoved(p Pod) time.Duration {
+	moved := usuallyMounted + p.Attacher.Takes/2
 	if wait := h.storageTerm(p, ReasonFenced).Takes; wait > blocklistTakes {
-		return wait + usuallyMounted
+		return wait + moved
 	}
-	return usuallyMounted
+	return moved
 }

@@ -283,6 +283,29 @@ func TestSetupForgetsFinishedSteps(t *testing.T) {
 	s.says("Nothing can fence node-4", "spot", "no: What is left to do")
 }
 
+func TestSetupNamesASlowAttacher(t *testing.T) {
+	s := newSite(t, "", "")
+	s.add("CSIDriver /disks.example.org", "")
+	attach := func(first, last int) {
+		for i := first; i < last; i++ {
+			s.add(fmt.Sprint("VolumeAttachment /csi-", i), "spec: {attacher: disks.example.org, nodeName: node-2}")
+		}
+		s.setUp("")
+	}
+	attach(0, 20)
+	s.says("no: --kube-api-qps")
+	attach(20, 60)
+	s.says("Node node-2 has 60 volumes of driver disks.example.org", "up to 46s", "--kube-api-qps=100")
+
+	s.add("Lease storage/external-attacher-leader-disks-example-org", "spec: {holderIdentity: controller}")
+	s.add("Pod storage/controller", "spec: {containers: [{name: csi-provisioner, args: [--kube-api-qps=100]}, {name: csi-attacher}]}")
+	s.setUp("")
+	s.says("up to 46s")
+	s.add("Pod storage/controller", "spec: {containers: [{name: csi-attacher, args: [--kube-api-qps, '50']}]}")
+	s.setUp("")
+	s.says("no: --kube-api-qps")
+}
+
 func TestSetupWarnsOfStorageThatAFenceHarms(t *testing.T) {
 	s := newSite(t, "", "")
 	s.add("LinstorSatelliteConfiguration /default", "spec: {}")

@@ -61,6 +61,7 @@ func (p *planner) readDrivers() {
 
 func (p *planner) planStorage() {
 	p.planAttachers()
+	p.planAttacherRates()
 	p.planBlocklist()
 	p.planDaemons()
 	p.planLonghorn()

@@ -32,9 +32,10 @@ type SharedCluster struct {
 	plans forecast.Plans
 
 	leaders recent.Answers[[]leaders.Wait]
-	// attachers and sidecars are by CSI driver.
-	attachers recent.Answers[[]forecast.Term]
-	sidecars  recent.Answers[forecast.Term]
+	// attacherRates, attachers and sidecars are by CSI driver.
+	attacherRates recent.Answers[float64]
+	attachers     recent.Answers[[]forecast.Term]
+	sidecars      recent.Answers[forecast.Term]
 	// replicas are by host.
 	replicas recent.Answers[evidence.Replicas]
 	// orphans are by the UID of a pod.

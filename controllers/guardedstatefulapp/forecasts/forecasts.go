@@ -103,6 +103,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents jour
 			pod.NoRoom = r.shortageOn(ctx, p.Spec.NodeName, cluster, others)[p.UID]
 			pod.LooseClaim = storage.LooseClaim(ctx, r.Cache, p)
 			pod.Volumes = guardedapp.GuardedVolumesOf(ctx, r.Cache, p, &s.App)
+			pod.Attacher = r.attacherQueue(ctx, p.Spec.NodeName, pod.Volumes)
 			pod.SuccessorWaits = gate{s, cluster, others, incidents}.successorWaits(ctx, p)
 			if volume := storage.VolumeNeverAttachedAgain(ctx, r.Cache, p); volume != "" {
 				pod.SuccessorWaits = "for volume " + volume + ", which is marked for deletion, so that no node can attach it again"

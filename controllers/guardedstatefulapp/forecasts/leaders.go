@@ -10,6 +10,7 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
@@ -43,6 +45,30 @@ func (r *Reader) needsAttacher(ctx context.Context, volumes []evidence.Volume) b
 	return slices.ContainsFunc(volumes, func(v evidence.Volume) bool {
 		return v.Driver != "" && storage.DriverAttaches(ctx, r.Cache, v.Driver)
 	})
+}
+
+// attacherQueue returns [forecast.Pod.Attacher]. It counts the volumes that no app guards too, because they move as well.
+func (r *Reader) attacherQueue(ctx context.Context, host string, volumes []evidence.Volume) (longest forecast.Term) {
+	var attached storagev1.VolumeAttachmentList
+	if r.Cache.List(ctx, &attached, client.MatchingFields{indexed.AttachmentNode: host}, client.UnsafeDisableDeepCopy) != nil {
+		return longest
+	}
+	counts := map[string]int{}
+	for i := range attached.Items {
+		counts[attached.Items[i].Spec.Attacher]++
+	}
+	for _, v := range volumes {
+		if !forecast.AttacherHasQueue(counts[v.Driver]) {
+			continue
+		}
+		rate := r.Cluster.attacherRates.Get(v.Driver, r.Clock.Instant(), leadersMaxAge, func() float64 {
+			return leaders.AttacherRate(ctx, r.Live, r.leasesNamed(ctx, leaders.AttacherPrefix+leaders.Sanitized(v.Driver)))
+		})
+		if queue := forecast.AttacherQueue(v.Driver, counts[v.Driver], rate); queue.Takes > longest.Takes {
+			longest = queue
+		}
+	}
+	return longest
 }
 
 // attacherWaits returns the waits for the Leases of the volumes' CSI attachers, where Holdfast may not end them.
