@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -83,13 +82,13 @@ func (s *state) workloadName() string {
 // takenBy returns the name of an app that has the same workload or one of its pods and comes first, or "".
 func (r *Reconciler) takenBy(ctx context.Context, s *state) (string, error) {
 	g := &s.App
-	var list v1alpha1.GuardedStatefulAppList
-	if err := r.Client.List(ctx, &list, client.InNamespace(g.Namespace), client.UnsafeDisableDeepCopy); err != nil {
+	others, err := workloads.AppsOverlapping(ctx, r.Client, g.Namespace, g.Spec.WorkloadRef)
+	if err != nil {
 		return "", err
 	}
 	var before []*v1alpha1.GuardedStatefulApp
-	for i := range list.Items {
-		if o := &list.Items[i]; o.UID != g.UID && comesBefore(o, g) {
+	for i := range others {
+		if o := &others[i]; o.UID != g.UID && comesBefore(o, g) {
 			before = append(before, o)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -66,8 +67,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 		Watches(&corev1.Namespace{}, handler.Funcs{UpdateFunc: r.podSecurityChanged}).
 		Watches(&corev1.Pod{}, r.enqueueOnce(), builder.WithPredicates(predicate.NewPredicateFuncs(mayBeGuarded))).
 		Watches(&v1alpha1.HostIncident{}, r.enqueueForIncident()).
-		Watches(&v1alpha1.FencingProfile{}, all).
-		Watches(&v1alpha1.GuardConfig{}, all, builder.WithPredicates(predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return configChanged(e.ObjectOld, e.ObjectNew) }})).
+		Watches(&v1alpha1.FencingProfile{}, all, builder.WithPredicates(predicate.Funcs{UpdateFunc: profileChanged})).
+		Watches(&v1alpha1.GuardConfig{}, all, builder.WithPredicates(predicate.Funcs{UpdateFunc: configChanged})).
 		// Not for changes of status, which follow every change of a pod.
 		Watches(&policyv1.PodDisruptionBudget{}, only, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Watches(&storagev1.VolumeAttachment{}, only, builder.WithPredicates(predicate.Or(created, unlabelled, holdChanged))).
@@ -120,7 +121,7 @@ func (r *Reconciler) enqueueOnce() handler.EventHandler {
 func (r *Reconciler) enqueueNeighbours() handler.EventHandler {
 	enqueue := func(ctx context.Context, o client.Object, q queue) {
 		g := o.(*v1alpha1.GuardedStatefulApp)
-		others := r.selectApps(ctx, g.Namespace, func(other *v1alpha1.GuardedStatefulApp) bool { return workloads.MayOverlap(other, g) })
+		others := r.appsOverlapping(ctx, g.Namespace, g.Spec.WorkloadRef)
 		for _, host := range guardedapp.HostsOf(g) {
 			others = append(others, r.appsWithMemberOn(ctx, host)...)
 		}
@@ -147,12 +148,30 @@ func (r *Reconciler) enqueueNeighbours() handler.EventHandler {
 	}
 }
 
-// configChanged reports whether the spec or the conditions of a GuardConfig changed. Its timestamps change all the
-// time.
-func configChanged(before, after client.Object) bool {
-	was, ok1 := before.(*v1alpha1.GuardConfig)
-	is, ok2 := after.(*v1alpha1.GuardConfig)
-	return !ok1 || !ok2 || was.Generation != is.Generation || !reflect.DeepEqual(was.Status.Conditions, is.Status.Conditions)
+// configChanged reports whether something in the GuardConfig has changed that apps read.
+func configChanged(e event.UpdateEvent) bool {
+	was, is := e.ObjectOld.(*v1alpha1.GuardConfig), e.ObjectNew.(*v1alpha1.GuardConfig)
+	differs := func(kind string) bool {
+		return !reflect.DeepEqual(meta.FindStatusCondition(was.Status.Conditions, kind), meta.FindStatusCondition(is.Status.Conditions, kind))
+	}
+	read := []string{v1alpha1.ConditionPoliciesEffective, v1alpha1.ConditionMutatingPolicies, v1alpha1.ConditionWitnessesReady}
+	return was.Generation != is.Generation || slices.ContainsFunc(read, differs)
+}
+
+// profileChanged reports whether more has changed in a FencingProfile than the times of its readings.
+func profileChanged(e event.UpdateEvent) bool {
+	was, is := e.ObjectOld.(*v1alpha1.FencingProfile), e.ObjectNew.(*v1alpha1.FencingProfile)
+	return was.Generation != is.Generation || !reflect.DeepEqual(withoutTimes(was), withoutTimes(is))
+}
+
+func withoutTimes(p *v1alpha1.FencingProfile) *v1alpha1.FencingProfileStatus {
+	status := p.Status.DeepCopy()
+	for _, readings := range [][]v1alpha1.HostReadiness{status.Readiness, status.OtherMethods} {
+		for i := range readings {
+			readings[i].LastGoodRead = nil
+		}
+	}
+	return status
 }
 
 // maintenanceChanged reports whether a Node's maintenance began or ended, which changes the forecasts of its pods.
@@ -263,10 +282,15 @@ func (r *Reconciler) appsGuarding(ctx context.Context, pods []corev1.Pod, persis
 
 // appsOfWorkload returns the apps that reference a workload, and all apps of a selector or an operator's resource.
 func (r *Reconciler) appsOfWorkload(ctx context.Context, namespace, kind, name string) []reconcile.Request {
-	return r.selectApps(ctx, namespace, func(g *v1alpha1.GuardedStatefulApp) bool {
-		is := workloads.BuiltInKind(g.Spec.WorkloadRef)
-		return is == workloads.KindPods || is == kind && g.Spec.WorkloadRef.Name == name
-	})
+	return r.appsOverlapping(ctx, namespace, &v1alpha1.WorkloadReference{APIVersion: appsv1.SchemeGroupVersion.String(), Kind: kind, Name: name})
+}
+
+func (r *Reconciler) appsOverlapping(ctx context.Context, namespace string, workload *v1alpha1.WorkloadReference) (out []reconcile.Request) {
+	apps, _ := workloads.AppsOverlapping(ctx, r.Client, namespace, workload) // the periodic reconcile covers a failure
+	for i := range apps {
+		out = append(out, request(namespace, apps[i].Name))
+	}
+	return out
 }
 
 func (r *Reconciler) allApps(ctx context.Context, namespace string) []reconcile.Request {

@@ -25,6 +25,8 @@ const (
 	PodApp = "app"
 	// AppHost finds GuardedStatefulApps by the hosts of the members in their status.
 	AppHost = "host"
+	// AppWorkload finds GuardedStatefulApps by the kind and the name of their workload.
+	AppWorkload = "workload"
 	// ReplicaSetOwner finds ReplicaSets by the UID of their controller.
 	ReplicaSetOwner = "owner"
 	// ClaimVolume finds claims by the PersistentVolume that they are bound to.

@@ -51,6 +51,9 @@ func All() []Index {
 		{&corev1.Pod{}, indexed.PodOwner, workloads.ControllerUID},
 		{&corev1.Pod{}, indexed.PodApp, pod(func(p *corev1.Pod) []string { return nonEmpty(p.Labels[v1alpha1.LabelApp]) })},
 		{&v1alpha1.GuardedStatefulApp{}, indexed.AppHost, func(o client.Object) []string { return guardedapp.HostsOf(o.(*v1alpha1.GuardedStatefulApp)) }},
+		{&v1alpha1.GuardedStatefulApp{}, indexed.AppWorkload, func(o client.Object) []string {
+			return []string{workloads.KeyOf(o.(*v1alpha1.GuardedStatefulApp).Spec.WorkloadRef)}
+		}},
 		{replicaSet, indexed.ReplicaSetOwner, workloads.ControllerUID},
 		{&corev1.PersistentVolumeClaim{}, indexed.ClaimVolume, func(o client.Object) []string { return nonEmpty(o.(*corev1.PersistentVolumeClaim).Spec.VolumeName) }},
 		{&corev1.PersistentVolumeClaim{}, indexed.ClaimStem, func(o client.Object) []string { return []string{admission.Stem(o.GetName())} }},

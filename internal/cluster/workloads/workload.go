@@ -6,6 +6,7 @@ package workloads
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -85,6 +86,27 @@ func BuiltInKind(ref *v1alpha1.WorkloadReference) string {
 func MayOverlap(a, b *v1alpha1.GuardedStatefulApp) bool {
 	x, y := BuiltInKind(a.Spec.WorkloadRef), BuiltInKind(b.Spec.WorkloadRef)
 	return x == KindPods || y == KindPods || x == y && a.Spec.WorkloadRef.Name == b.Spec.WorkloadRef.Name
+}
+
+// KeyOf names a workload of a kind that Kubernetes has. All others have the key KindPods.
+func KeyOf(ref *v1alpha1.WorkloadReference) string {
+	if kind := BuiltInKind(ref); kind != KindPods {
+		return kind + "/" + ref.Name
+	}
+	return KindPods
+}
+
+// AppsOverlapping returns the apps of a namespace for which [MayOverlap] holds with an app of this workload. Nobody may change them.
+func AppsOverlapping(ctx context.Context, cache client.Reader, namespace string, ref *v1alpha1.WorkloadReference) ([]v1alpha1.GuardedStatefulApp, error) {
+	var same, others v1alpha1.GuardedStatefulAppList
+	if KeyOf(ref) == KindPods {
+		err := cache.List(ctx, &others, client.InNamespace(namespace), client.UnsafeDisableDeepCopy)
+		return others.Items, err
+	}
+	err := errors.Join(
+		cache.List(ctx, &same, client.InNamespace(namespace), client.MatchingFields{indexed.AppWorkload: KeyOf(ref)}, client.UnsafeDisableDeepCopy),
+		cache.List(ctx, &others, client.InNamespace(namespace), client.MatchingFields{indexed.AppWorkload: KindPods}, client.UnsafeDisableDeepCopy))
+	return append(same.Items, others.Items...), err
 }
 
 // Of returns the workload that an app names, or nil if it does not exist.
