@@ -44,7 +44,7 @@ func SetList(ns *corev1.Namespace, annotation, list string) {
 // IsName reports whether a claim or a pod can have this name. Kubernetes takes any text where one object refers to another, and
 // text that is no name must not get into a list, a key or a request. It is called for each volume of each pod, and so uses no regexp.
 func IsName(text string) bool {
-	isOdd := func(r rune) bool { return !strings.ContainsRune("abcdefghijklmnopqrstuvwxyz0123456789-.", r) }
+	isOdd := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '.' }
 	fits := text != "" && len(text) <= validation.DNS1123SubdomainMaxLength
 	return fits && text == strings.Trim(text, "-.") && !strings.ContainsFunc(text, isOdd)
 }

@@ -29,7 +29,11 @@ func ForCache(o client.Object) {
 	switch o := o.(type) {
 	case *v1alpha1.GuardedStatefulApp:
 		App(o)
-		return // its field managers tell its source
+		// The field managers of its spec tell its source.
+		if slices.ContainsFunc(o.ManagedFields, ofStatus) {
+			o.ManagedFields = slices.DeleteFunc(slices.Clone(o.ManagedFields), ofStatus)
+		}
+		return
 	case *policyv1.PodDisruptionBudget, *appsv1.Deployment, *appsv1.StatefulSet:
 		kept = withAnnotations(managedby.SourceOf(o).Annotations(), o, v1alpha1.AnnotationOptOut)
 	}
@@ -38,6 +42,7 @@ func ForCache(o client.Object) {
 	case *corev1.Pod:
 		placement.RememberWrites(&o.ObjectMeta, &o.Spec)
 		trimPod(&o.Spec)
+		trimContainerStatuses(&o.Status)
 	case *corev1.Node:
 		o.Status.Images, o.Status.VolumesAttached, o.Status.Capacity, o.Status.Allocatable = nil, nil, nil, nil
 	case *metav1.PartialObjectMetadata:
@@ -58,6 +63,20 @@ func ForCache(o client.Object) {
 		trimPodSpec(&o.Spec.Template.Spec)
 	}
 	IfLarge(o)
+}
+
+func ofStatus(e metav1.ManagedFieldsEntry) bool { return e.Subresource != "" }
+
+// trimContainerStatuses drops what the kubelet repeats of the spec, and the runtime's identifiers.
+func trimContainerStatuses(pod *corev1.PodStatus) {
+	pod.Resources, pod.AllocatedResources = nil, nil
+	for _, list := range [][]corev1.ContainerStatus{pod.InitContainerStatuses, pod.ContainerStatuses} {
+		for i := range list {
+			c := &list[i]
+			c.Resources, c.AllocatedResources, c.VolumeMounts = nil, nil, nil
+			c.Image, c.ImageID, c.ContainerID = "", "", ""
+		}
+	}
 }
 
 // trimPod drops what the programs are started with, once [placement.RememberWrites] has read it. It must not depend on whether the

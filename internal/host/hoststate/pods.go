@@ -31,7 +31,7 @@ import (
 func (l *look) gatherGuarded(ctx context.Context) {
 	var pods corev1.PodList
 	_, podsErr := request(ctx, func(c context.Context) error {
-		return l.from.List(c, &pods, client.MatchingFields{indexed.PodNode: l.Seen.Host.Node})
+		return l.from.List(c, &pods, client.MatchingFields{indexed.PodNode: l.Seen.Host.Node}, client.UnsafeDisableDeepCopy)
 	})
 	attached, attachedErr := l.attachments(ctx)
 	guards, err := guardedapp.FindGuardingApps(ctx, l.Cache, l.apps, pods.Items, volumesOf(attached)...)
