@@ -253,6 +253,9 @@ func (b *bench) prepare(ctx context.Context, a *cluster.App, c figures.Case) (p 
 	if err != nil {
 		return p, nil, err
 	}
+	if err := shiftKubelet(ctx, host, c.Shift); err != nil {
+		return p, nil, err
+	}
 	placed, err := b.cluster.MoveApps(ctx, host.Name(), a)
 	if err != nil {
 		return p, nil, err
@@ -270,6 +273,14 @@ func (b *bench) prepare(ctx context.Context, a *cluster.App, c figures.Case) (p 
 	soon, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	return p, host, b.connect(soon, &p)
+}
+
+// shiftKubelet restarts a kubelet after a wait, which moves its timers against those of all others.
+func shiftKubelet(ctx context.Context, host *lab.Host, by time.Duration) error {
+	if err := wait(ctx, by); err != nil {
+		return err
+	}
+	return errors.Join(host.KillKubelet(ctx), host.StartKubelet(ctx))
 }
 
 // interleavingsBefore returns how often the volume had two writers at once in the checks so far.

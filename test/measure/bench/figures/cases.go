@@ -24,6 +24,9 @@ type Case struct {
 	// controller. The kinds with Holdfast wait for none: the existing renewal counts if its Age is still to come.
 	Renewals int
 	Age      time.Duration
+	// Shift is how long the host's kubelet waits with a restart before the case. The kubelets of a lab begin in step, so without
+	// that the proof, which follows this one's Lease, would always meet the same phase of the new kubelet's status updates.
+	Shift time.Duration
 	// Pick selects one of the hosts that may be lost.
 	Pick uint64
 }
@@ -40,6 +43,9 @@ func Cases(kind Kind, n int, seed uint64) []Case {
 			c.Renewals = 0
 		}
 		out = append(out, c)
+	}
+	for i, stratum := range random.Perm(n) {
+		out[i].Shift = time.Duration((float64(stratum) + random.Float64()) / float64(n) * float64(renewEvery))
 	}
 	return out
 }
