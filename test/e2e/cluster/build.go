@@ -7,6 +7,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -33,7 +34,7 @@ func (s *Cluster) build(ctx context.Context) error {
 	s.programs = programs{filepath.Join(out, "manager"), filepath.Join(out, "witness"), filepath.Join(out, "fence-agents"), filepath.Join(out, "ledger"), filepath.Join(out, "ledger-client"), filepath.Join(out, "ledger-check")}
 	storage := filepath.Join(root, "test", "lab", "storage")
 	for _, b := range []struct{ dir, pkg, to string }{
-		{root, "./cmd/manager", s.programs.manager},
+		{cmp.Or(s.options.Source, root), "./cmd/manager", s.programs.manager},
 		{root, "./cmd/witness", s.programs.agent},
 		{root, "./cmd/fence-agents", s.programs.fenceAgents},
 		{storage, "./cmd/ledger", s.programs.ledger},

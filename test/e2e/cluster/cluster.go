@@ -78,6 +78,8 @@ type Options struct {
 	FenceAgents bool
 	// Databases fetches the packages for StartDatabase beforehand, which the first time takes longer than a test waits.
 	Databases bool
+	// Source is a directory with the manager and the manifests to install. Default: this checkout.
+	Source string
 	// RaceDetector builds the manager with Go's race detector, which reports to the manager's log.
 	RaceDetector bool
 	// FenceBudget is the number of Off commands that Holdfast may send per hour. Default: Holdfast's own.

@@ -43,7 +43,7 @@ func (s *Cluster) installHoldfast(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	yaml, err := s.kustomize(ctx, config)
+	yaml, err := s.kustomize(ctx, filepath.Join(s.options.Source, config))
 	if err != nil {
 		return err
 	}

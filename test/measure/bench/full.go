@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -35,6 +36,8 @@ type fullOptions struct {
 	n, apps int
 	// onlyRaised leaves out the setups with the attacher's default rate.
 	onlyRaised bool
+	// beside is an earlier commit, whose manager is measured in a second lab.
+	beside string
 }
 
 // measureFullNode is the main function of "bench full". It does not return.
@@ -44,6 +47,7 @@ func measureFullNode() {
 	flags.IntVar(&o.n, "n", 3, "cases of each setup")
 	flags.IntVar(&o.apps, "apps", 60, "apps on the full node; 1 measures only the lone app")
 	flags.BoolVar(&o.onlyRaised, "raised", false, "measure the full node only with the raised rate of the attacher")
+	flags.StringVar(&o.beside, "beside", "", "an earlier commit, whose manager is measured too")
 	o.Flags(flags, "docs/results/bench-failover", "full-node.csv")
 	timings := flags.Lookup("timings")
 	o.Timings, timings.DefValue, timings.Usage = string(lab.FastTimings), string(lab.FastTimings), "timings of a new lab: default or fast"
@@ -83,26 +87,35 @@ func (o fullOptions) setups() []fullSetup {
 // last successor were ready.
 type moves [4]time.Duration
 
-var fullHeader = []string{"commit", "apps", "attacher_qps", "by", "case", "first_gone", "last_gone", "first_ready", "last_ready"}
+var fullHeader = []string{"commit", "apps", "attacher_qps", "by", "case",
+	"first_gone", "last_gone", "first_ready", "last_ready", "readings", "requests", "cpu_per_app"}
 
-func (m moves) seconds() (out []string) {
-	for _, d := range m {
-		out = append(out, strconv.FormatFloat(d.Seconds(), 'f', 1, 64))
+// fullFigures are those of one case, in the order of the header.
+type fullFigures [7]float64
+
+func figuresOf(m moves, c releaseCost, apps int) fullFigures {
+	return fullFigures{m[0].Seconds(), m[1].Seconds(), m[2].Seconds(), m[3].Seconds(), float64(c.readings), float64(c.requests), c.cpu.Seconds() / float64(apps)}
+}
+
+func (f fullFigures) columns() (out []string) {
+	for _, figure := range f {
+		out = append(out, strconv.FormatFloat(figure, 'g', 3, 64))
 	}
+	out[5] = strconv.Itoa(int(f[5])) // there may be over a thousand requests
 	return out
 }
 
-// medianMoves returns the median of each time.
-func medianMoves(cases []moves) (median moves) {
+// medianFigures returns the median of each figure.
+func medianFigures(cases []fullFigures) (median fullFigures) {
 	for i := range median {
-		sorted := slices.SortedFunc(slices.Values(cases), func(a, b moves) int { return int(a[i] - b[i]) })
+		sorted := slices.SortedFunc(slices.Values(cases), func(a, b fullFigures) int { return cmp.Compare(a[i], b[i]) })
 		median[i] = sorted[len(sorted)/2][i]
 	}
 	return median
 }
 
-// runFullNode measures all setups in one lab, and replaces the rows of an earlier run.
-func runFullNode(ctx context.Context, o fullOptions) (err error) {
+// runFullNode measures all setups, and replaces the rows of an earlier run.
+func runFullNode(ctx context.Context, o fullOptions) error {
 	if o.n < 1 || o.apps < 1 {
 		return errors.New("-n and -apps must be 1 or more")
 	}
@@ -110,19 +123,40 @@ func runFullNode(ctx context.Context, o fullOptions) (err error) {
 	if err != nil {
 		return err
 	}
+	if o.Keep && o.beside != "" {
+		return errors.New("-beside needs a second lab, so leave out -keep")
+	}
+	if err := os.RemoveAll(o.rows()); err != nil {
+		return err
+	}
+	if err := o.runLab(ctx, commit, "", o.setups()); err != nil || o.beside == "" {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "bench")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	source := filepath.Join(dir, "earlier")
+	if commit, err = results.Unpack(ctx, o.beside, source); err != nil {
+		return err
+	}
+	return o.runLab(ctx, commit, source, slices.DeleteFunc(o.setups(), func(s fullSetup) bool { return s.by != byHoldfast }))
+}
+
+func (o fullOptions) rows() string { return filepath.Join(o.Out, "full-node.csv") }
+
+// runLab measures setups in one lab, with the manager of a directory. That is empty for this checkout.
+func (o fullOptions) runLab(ctx context.Context, commit, source string, setups []fullSetup) (err error) {
 	b := &fullBench{bench: &bench{commit: commit}}
 	b.cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: o.Lab, Hosts: fullHosts, Timings: lab.Timings(o.Timings), WithoutLedger: true,
-		Progress: func(line string) { campaign.Logf("%s", line) }})
+		Source: source, Progress: func(line string) { campaign.Logf("%s", line) }})
 	defer func() { err = errors.Join(err, o.CleanUp(b.cluster)) }()
 	if err != nil {
 		return err
 	}
-	rows := filepath.Join(o.Out, "full-node.csv")
-	if err := os.RemoveAll(rows); err != nil {
-		return err
-	}
-	for _, s := range o.setups() {
-		if err := b.runSetup(ctx, s, o.n, rows); err != nil {
+	for _, s := range setups {
+		if err := b.runSetup(ctx, s, o.n, o.rows()); err != nil {
 			campaign.Logf("%s", b.cluster.Diagnose(ctx))
 			return err
 		}
@@ -136,19 +170,19 @@ func (b *fullBench) runSetup(ctx context.Context, s fullSetup, n int, rows strin
 	if err := errors.Join(b.cluster.Lab.SetAttacherRate(ctx, s.attacherRate), b.addApps(ctx, s.apps)); err != nil {
 		return err
 	}
-	var measured []moves
+	var measured []fullFigures
 	for number := range n {
 		m, err := b.runCase(ctx, s.by)
 		if err != nil {
 			return fmt.Errorf("%+v, case %d: %w", s, number, err)
 		}
 		measured = append(measured, m)
-		row := append([]string{b.commit, strconv.Itoa(s.apps), strconv.Itoa(s.attacherRate), string(s.by), strconv.Itoa(number)}, m.seconds()...)
+		row := append([]string{b.commit, strconv.Itoa(s.apps), strconv.Itoa(s.attacherRate), string(s.by), strconv.Itoa(number)}, m.columns()...)
 		campaign.Logf("%v", row)
 		if err := results.Append(rows, fullHeader, row); err != nil {
 			return err
 		}
 	}
-	campaign.Logf("medians of %+v: %v = %v", s, fullHeader[5:], medianMoves(measured).seconds())
+	campaign.Logf("medians of %+v: %v = %v", s, fullHeader[5:], medianFigures(measured).columns())
 	return nil
 }

@@ -142,7 +142,7 @@ func (b *fullBench) awaitRest(ctx context.Context) error {
 
 // runCase cuts the power of the host with the apps, just after a renewal of its Lease, and restores it when all
 // apps run on the other.
-func (b *fullBench) runCase(ctx context.Context, by mover) (m moves, err error) {
+func (b *fullBench) runCase(ctx context.Context, by mover) (m fullFigures, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fullTimeout)
 	defer cancel()
 	host, err := b.cluster.Lab.Host(b.pair[0])
@@ -164,6 +164,10 @@ func (b *fullBench) runCase(ctx context.Context, by mover) (m moves, err error) 
 	if err := b.awaitFaultTime(ctx, figures.Case{Renewals: 1}, host.Name()); err != nil {
 		return m, err
 	}
+	meter, err := b.startMeter(ctx, host.Name())
+	if err != nil {
+		return m, err
+	}
 	fault := time.Now()
 	if err := host.PowerOff(ctx); err != nil {
 		return m, err
@@ -173,12 +177,18 @@ func (b *fullBench) runCase(ctx context.Context, by mover) (m moves, err error) 
 			return m, err
 		}
 	}
-	if m, err = followMoves(pods, old.Items, fault); err != nil {
+	moved, err := followMoves(pods, old.Items, fault)
+	if err != nil {
 		return m, err
 	}
+	var cost releaseCost
 	if by == byHoldfast {
 		b.lastMove = time.Now()
+		if cost, err = meter.read(ctx, moved); err != nil {
+			return m, err
+		}
 	}
+	m = figuresOf(moved, cost, len(b.apps))
 	slices.Reverse(b.pair)
 	if err := b.restoreHost(ctx, host); err != nil {
 		return m, err

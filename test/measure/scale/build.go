@@ -10,15 +10,13 @@ import (
 	_ "embed"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
 	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
+	"github.com/holdfast-dev/holdfast/test/measure/results"
 	"github.com/holdfast-dev/holdfast/test/measure/scale/cluster"
 )
 
@@ -58,15 +56,11 @@ type builtManager struct{ commit, binary, plugin string }
 
 // buildEarlier builds the manager of an earlier commit.
 func buildEarlier(ctx context.Context, revision, dir string) (builtManager, error) {
-	hash, err := exec.CommandContext(ctx, "git", "rev-parse", "--verify", "--short=12", "--end-of-options", revision+"^{commit}").Output()
-	if err != nil {
-		return builtManager{}, fmt.Errorf("-beside %s: this checkout has no such commit; git log lists them", revision)
-	}
 	source := filepath.Join(dir, "earlier")
-	m := builtManager{commit: strings.TrimSpace(string(hash)), binary: filepath.Join(source, "manager"), plugin: filepath.Join(source, "kubectl-guard")}
-	unpack := exec.CommandContext(ctx, "sh", "-c", `mkdir "$1" && git archive "$2" | tar -x -C "$1"`, "sh", source, m.commit)
-	if text, err := unpack.CombinedOutput(); err != nil {
-		return m, fmt.Errorf("unpack %s: %w: %s", m.commit, err, text)
+	commit, err := results.Unpack(ctx, revision, source)
+	m := builtManager{commit: commit, binary: filepath.Join(source, "manager"), plugin: filepath.Join(source, "kubectl-guard")}
+	if err != nil {
+		return m, err
 	}
 	return m, errors.Join(gobuild.Program(ctx, source, "./cmd/manager", m.binary), gobuild.Program(ctx, source, "./cmd/kubectl-guard", m.plugin))
 }
