@@ -11,12 +11,10 @@ import (
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
@@ -24,19 +22,20 @@ import (
 )
 
 // startWithIncident guards all apps and fails one over. It returns that incident, as it would be stored two hours and a day later.
-func startWithIncident(t *testing.T, size cluster.Size) (s *site, recent, settled *v1alpha1.HostIncident) {
+func startWithIncident(t *testing.T, size cluster.Size, app int) (s *site, recent, settled *v1alpha1.HostIncident) {
 	t.Helper()
 	s = start(t, size)
 	must(t, s.Configure(t.Context(), `{"spec":{"fenceBudget":{"count":10}}}`))
 	must(t, s.AddBMCs(t.Context(), s.Hosts...))
 	must(t, s.GuardAll(t.Context()))
 	awaitApps(t, s.Cluster, v1alpha1.ConditionReady)
-	s.failOver(t, 13)
+	s.failOver(t, app)
 	waitUntil(t, "the incident to record the end of the outage", func() (bool, error) { // or the manager would update every copy
 		recent = &s.listIncidents(t)[0]
 		return !slices.ContainsFunc(recent.Status.Outages, report.Lasts), nil
 	})
 	recent.Status.Step = v1alpha1.StepRetired
+	metav1.SetMetaDataLabel(&recent.ObjectMeta, v1alpha1.LabelOver, "true")
 	for i := range recent.Status.Attempts {
 		recent.Status.Attempts[i].IntendedAt = metav1.NewTime(time.Now().Add(-2 * time.Hour))
 	}
@@ -47,7 +46,7 @@ func startWithIncident(t *testing.T, size cluster.Size) (s *site, recent, settle
 
 // TestLongHistory fills the history with copies of a real failover's incident. Each failover is the first of a new leader.
 func TestLongHistory(t *testing.T) {
-	s, recent, settled := startWithIncident(t, cluster.Size{Hosts: 20, Apps: 20})
+	s, recent, settled := startWithIncident(t, cluster.Size{Hosts: 20, Apps: 20}, 13)
 	failOverBeside := func(like *v1alpha1.HostIncident, n, app int) {
 		s.leader.Stop()
 		must(t, s.AddHistory(t.Context(), like, 0, n))
@@ -80,24 +79,53 @@ func TestLongHistory(t *testing.T) {
 // TestOutageBesideLongHistory starts a leader for many hosts beside the longest history, and loses a third of them. The manager
 // reconciles hundreds of hosts at once, so it exceeds its limit if each has a copy of the history.
 func TestOutageBesideLongHistory(t *testing.T) {
-	s, _, settled := startWithIncident(t, cluster.Size{Hosts: 300, Apps: 300, Tenants: 30, Load: "outage"})
+	s, _, settled := startWithIncident(t, cluster.Size{Hosts: 300, Apps: 300, Tenants: 30, Load: "outage"}, 13)
 	s.leader.Stop()
 	metav1.SetMetaDataLabel(&settled.ObjectMeta, v1alpha1.LabelSettled, "true")
 	must(t, s.AddHistory(t.Context(), settled, 0, journal.SafeHistory*journal.SettledPerUnit))
 	s.replaceLeader(t)
 	s.awaitRenewals(t, 0)
 
-	lost, began := s.Hosts[200:], time.Now()
+	s.loseWithinMemoryLimit(t, s.Hosts[200:], 100)
+}
+
+// TestFullNodesBesideEverything loses ten nodes with 60 apps and 300 of Longhorn's replicas each. The ten others are full, six pods
+// wait, and the history is as long as it may be.
+func TestFullNodesBesideEverything(t *testing.T) {
+	const nodes, perNode = 10, 60
+	s, recent, _ := startWithIncident(t, cluster.Size{Hosts: 2*nodes + 1, Pods: 1000, Apps: nodes*perNode + 1, PerHost: perNode}, nodes*perNode)
+	s.leader.Stop()
+	must(t, s.AddReplicas(t.Context(), 300))
+	must(t, s.AddHistory(t.Context(), recent, 0, journal.SafeHistory))
+	s.replaceLeader(t)
+	for app := range 6 {
+		_, _, err := s.Replace(t.Context(), app)
+		must(t, err)
+	}
+	s.awaitRenewals(t, 0)
+	s.loseWithinMemoryLimit(t, s.Hosts[nodes+1:], nodes*perNode)
+}
+
+// loseWithinMemoryLimit waits until that many pods are held or have been, and a minute longer.
+func (s *site) loseWithinMemoryLimit(t *testing.T, lost []*cluster.Host, pods int) {
+	t.Helper()
+	began := time.Now()
 	must(t, s.Lose(lost...))
 	waitUntil(t, "the pods to be held", func() (bool, error) {
-		var held corev1.PodList
-		err := s.Admin.List(t.Context(), &held, client.HasLabels{v1alpha1.LabelHold})
-		ofCanary := func(p corev1.Pod) bool { return p.Namespace == admission.DefaultNamespace }
-		return len(slices.DeleteFunc(held.Items, ofCanary)) == len(lost), err
+		open := v1alpha1.HostIncidentList{}
+		err := s.Admin.List(t.Context(), &open, notLabelled(t, v1alpha1.LabelOver))
+		held := 0
+		for i := range open.Items {
+			if h := &open.Items[i]; !h.Status.Step.Over() {
+				held += len(h.Status.Pods)
+			}
+		}
+		return held >= pods, err
 	})
 	t.Logf("the holds took %s", time.Since(began).Round(time.Second))
-	for range 2 { // the incidents are confirmed meanwhile
-		s.awaitRenewals(t, 0)
+	for range 3 { // the incidents are confirmed meanwhile
+		renewed := s.Hosts[0].Renewed()
+		waitUntil(t, "two renewals", func() (bool, error) { return s.Hosts[0].Renewed().Sub(renewed) > 15*time.Second, nil })
 	}
 	memory, err := s.leader.Memory()
 	must(t, err)
@@ -107,15 +135,38 @@ func TestOutageBesideLongHistory(t *testing.T) {
 	}
 }
 
+// TestAttachmentBesideLongHistory only logs its figures. TestNoPolicyReadsTheHistory guards them.
+func TestAttachmentBesideLongHistory(t *testing.T) {
+	s, recent, _ := startWithIncident(t, cluster.Size{Hosts: 20, Apps: 20}, 13)
+	s.leader.Stop()
+	stored := 0
+	for _, n := range []int{0, 500, 5000} {
+		must(t, s.AddHistory(t.Context(), recent, stored, n-stored))
+		stored = n
+		var costs []time.Duration
+		for range 3 {
+			cost, err := s.CostOfAttachment(t.Context())
+			must(t, err)
+			costs = append(costs, cost)
+		}
+		t.Logf("beside %d closed incidents, a new attachment costs the API server %v", n, costs)
+	}
+}
+
+func notLabelled(t *testing.T, label string) client.ListOption {
+	t.Helper()
+	selector, err := labels.Parse("!" + label)
+	must(t, err)
+	return client.MatchingLabelsSelector{Selector: selector}
+}
+
 // awaitLabels waits until only the incidents of the test's own failovers lack the label.
 func (s *site) awaitLabels(t *testing.T) {
 	t.Helper()
-	unlabelled, err := labels.Parse("!" + v1alpha1.LabelSettled)
-	must(t, err)
 	began := time.Now()
 	waitUntil(t, "the settled incidents to have their label", func() (bool, error) {
 		var list v1alpha1.HostIncidentList
-		err := s.Admin.List(t.Context(), &list, client.MatchingLabelsSelector{Selector: unlabelled}, client.Limit(10))
+		err := s.Admin.List(t.Context(), &list, notLabelled(t, v1alpha1.LabelSettled), client.Limit(10))
 		return len(list.Items) < 10, err
 	})
 	t.Logf("the labels took %s", time.Since(began).Round(time.Second))
