@@ -95,6 +95,7 @@ spec:
                   EarlierCommandAt is the time of the last command in an earlier incident of this boot that counts for the fence budget. It is
                   absent if there was none.
                 format: date-time
+                maxLength: 64
                 type: string
               episode:
                 description: Episode numbers the incidents of one boot, from 1.
