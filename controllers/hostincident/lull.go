@@ -19,15 +19,28 @@ import (
 // lullPeriod is how often a host in a lull is checked.
 const lullPeriod = 500 * time.Millisecond
 
-// mayLull keeps the state of a round after which a lull can begin. None follows the first turn, because the steps that speed up the
-// storage come after that.
+// lull is the time after a round in which the host may have nothing to do.
+type lull struct {
+	last *hoststate.State
+	// until is when the next turn is due although volumes are still being detached.
+	until evidence.Instant
+}
+
+// mayLull begins a lull if the round allows that. None follows the first turn, because the steps that speed up the storage come
+// after that.
 func (r *round) mayLull() {
 	s := r.state
 	resets := slices.ContainsFunc(s.Seen.Addresses, func(a evidence.Address) bool { return a.Resetting })
 	awaitsSnapshot := slices.ContainsFunc(s.Seen.RestorePoints, evidence.RestorePoint.Awaited)
-	if r.reconciler.Rush.Has(s.Seen.Host.Node) && s.OnlyReleases() && !resets && !awaitsSnapshot {
-		r.reconciler.lulls.Store(s.Seen.Host.Node, s)
+	allDone := len(r.done) >= len(s.Plan.Actions)
+	if !r.reconciler.Rush.Has(s.Seen.Host.Node) || !s.OnlyReleases() || !allDone || resets || awaitsSnapshot {
+		return
 	}
+	lasts := evidence.FreshFor
+	if len(s.Seen.Writers) > 0 {
+		lasts = plan.NextTurnDueIn(s.Seen.Journal, len(s.Plan.Only(plan.DeletePod)))
+	}
+	r.reconciler.lulls.Store(s.Seen.Host.Node, lull{last: s, until: s.Seen.At + evidence.Instant(lasts)})
 }
 
 // inLull reports whether a live look at the host can be left out.
@@ -36,20 +49,11 @@ func (r *Reconciler) inLull(ctx context.Context, host string) bool {
 	if !has {
 		return false
 	}
-	last := stored.(*hoststate.State)
-	awaitsSuccessors := last.Seen.Journal.Step == evidence.StepRecovering
-	if r.Hosts.StillStands(ctx, last) && (awaitsSuccessors || awaitsStorage(&r.Hosts.Cached(ctx, host).Seen)) {
+	begun := stored.(lull)
+	waits := begun.last.Seen.Journal.Step == evidence.StepRecovering || r.Hosts.IsBeingDetached(ctx, begun.last)
+	if waits && r.Hosts.Clock.Instant() < begun.until && r.Hosts.StillStands(ctx, begun.last) {
 		return true
 	}
 	r.lulls.Delete(host)
 	return false
-}
-
-// awaitsStorage reports whether the next pods wait for the volumes of those before them, or only volumes are left.
-func awaitsStorage(seen *evidence.Snapshot) bool {
-	if len(seen.Writers) > 0 {
-		return plan.DetachesLag(seen) > 0
-	}
-	stays := func(a evidence.Attachment) bool { return !a.BeingDetached() }
-	return len(seen.Attachments) > 0 && !slices.ContainsFunc(seen.Attachments, stays)
 }

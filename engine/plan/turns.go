@@ -59,11 +59,18 @@ func (f *Facts) splitOffComebacks(due []evidence.Writer) (first, last []evidence
 	return first, last
 }
 
+// NextTurnDueIn returns for how long volumes can still hold up the next releases, once that many more pods have left than the
+// journal knows of.
+func NextTurnDueIn(j evidence.Journal, released int) time.Duration {
+	turns := (j.Pods - len(j.UnreleasedPods) + released) / MaxReleases
+	return time.Duration(turns)*turnWithin - j.StepFor
+}
+
 // DetachesLag returns how many volumes of released pods are still being detached, if the releases are ahead of the pace that a
 // stuck volume may enforce.
 func DetachesLag(seen *evidence.Snapshot) (volumes int) {
 	j := seen.Journal
-	if released := j.Pods - len(j.UnreleasedPods); released < MaxReleases*(1+int(j.StepFor/turnWithin)) {
+	if NextTurnDueIn(j, 0) <= 0 {
 		return 0
 	}
 	for _, a := range seen.Attachments {
