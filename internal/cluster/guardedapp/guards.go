@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
-	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
 // GuardingApps has the apps that guard a claim, by the claim's name or by its volume.
@@ -27,8 +26,8 @@ type GuardingApps struct {
 }
 
 // FindGuardingApps finds the apps that guard the volumes of these pods, and these PersistentVolumes. It uses the lists
-// of guarded claims in the namespaces and the pods' labels. The apps are read from specs, without their workloads and
-// pods. If it returns an error, the result has what was found before.
+// of guarded claims in the namespaces and the pods' labels. The apps are read from specs, which has to trim them, without their
+// workloads and pods. Nobody may change them. If it returns an error, the result has what was found before.
 func FindGuardingApps(ctx context.Context, c, specs client.Reader, pods []corev1.Pod, persistentVolumes ...string) (GuardingApps, error) {
 	var named []string
 	for i := range pods {
@@ -105,12 +104,11 @@ func (s *guardSearch) addGuard(ctx context.Context, claim, namespace, name strin
 	app, read := s.apps[key]
 	if !read {
 		var g v1alpha1.GuardedStatefulApp
-		err := s.specs.Get(ctx, key, &g)
+		err := s.specs.Get(ctx, key, &g, client.UnsafeDisableDeepCopy)
 		if client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("get GuardedStatefulApp %s: %w", key, err)
 		}
 		if err == nil && Guards(&g) {
-			trim.App(&g) // if it was read past the cache
 			app = &App{GuardedStatefulApp: g, Claims: map[string]bool{}}
 		}
 		s.apps[key] = app

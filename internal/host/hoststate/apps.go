@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
 // A live look takes the apps from the cache, and then reads from the API server those that its plan rests on. So its requests do
@@ -50,6 +51,7 @@ func (c cachedApps) Get(ctx context.Context, key client.ObjectKey, app client.Ob
 	default:
 		if err = c.cache.Get(ctx, key, app, client.UnsafeDisableDeepCopy); apierrors.IsNotFound(err) {
 			err = c.Reader.Get(ctx, key, app)
+			trim.ForCache(app)
 		}
 	}
 	c.read[key] = versionOf(app.(*v1alpha1.GuardedStatefulApp))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
 // currentApps has apps in the [appVersion] that the API server has. One that does not exist is empty, and so guards nothing.
@@ -82,6 +83,7 @@ func (r *Reader) readApps(ctx context.Context, keys []types.NamespacedName) (cur
 		if err := batch.Get(ctx, key, apps[key]); client.IgnoreNotFound(err) != nil {
 			return nil, err
 		}
+		trim.ForCache(apps[key])
 	}
 	return apps, nil
 }
