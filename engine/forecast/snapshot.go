@@ -46,7 +46,8 @@ func (h Host) afterDeath(death Death) evidence.Snapshot {
 	}
 	// The snapshot is the same for whichever app it is made, so that its plan can be shared.
 	volumesMatter := h.fencesByStorage() || len(h.Attachments) > 0
-	for _, p := range slices.SortedFunc(slices.Values(h.Pods), func(a, b Pod) int { return cmp.Compare(a.Name, b.Name) }) {
+	s.Writers = make([]evidence.Writer, 0, len(h.Pods))
+	for _, p := range h.podsByName() {
 		if !volumesMatter {
 			p.Volumes = nil
 		}
@@ -78,3 +79,14 @@ func (h Host) afterDeath(death Death) evidence.Snapshot {
 	}
 	return s
 }
+
+// podsByName copies the pods only if they are in another order.
+func (h Host) podsByName() []Pod {
+	if slices.IsSortedFunc(h.Pods, ByName) {
+		return h.Pods
+	}
+	return slices.SortedFunc(slices.Values(h.Pods), ByName)
+}
+
+// ByName orders pods. The forecasts of a host whose pods are in this order cost less.
+func ByName(a, b Pod) int { return cmp.Compare(a.Name, b.Name) }

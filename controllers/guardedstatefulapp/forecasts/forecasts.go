@@ -220,6 +220,7 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 		host.LocalVolumes, _ = storage.LocalVolumesOn(ctx, r.Cache, &node) // the cache has answered for the Node
 	}
 	answers, mayDetach := r.answersOn(s, name), host.MayDetach()
+	host.Pods = slices.Grow(slices.Clone(host.Pods), len(apps))
 	for _, app := range apps {
 		for _, m := range app.Status.Members {
 			if m.Host == name {
@@ -228,6 +229,7 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 			}
 		}
 	}
+	slices.SortFunc(host.Pods, forecast.ByName)
 	host.Maintenance.Left, _, err = v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], r.Clock.Now())
 	host.Maintenance.Set = err == nil
 	host.WantsWatchdog = s.Config.Spec.Witness.Enabled && s.Config.Spec.Witness.Watchdog != nil
