@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
@@ -104,39 +103,10 @@ const appsPerPage = 16
 
 // ListApps returns the apps that the API server has, trimmed.
 func ListApps(ctx context.Context, live client.Reader, opts ...client.ListOption) (*v1alpha1.GuardedStatefulAppList, error) {
-	return inPages(func(next string) (*v1alpha1.GuardedStatefulAppList, error) {
+	all, err := inPages(func(next string) (runtime.Object, error) {
 		page := &v1alpha1.GuardedStatefulAppList{}
 		return page, live.List(ctx, page, append(slices.Clip(opts), client.Limit(appsPerPage), client.Continue(next))...)
 	})
-}
-
-// PagedApps returns a source for the informer of apps that lists as [ListApps] does. An API server that cannot stream the
-// first list would otherwise send all apps at once.
-func PagedApps(from toolscache.ListerWatcherWithContext) *toolscache.ListWatch {
-	return &toolscache.ListWatch{
-		WatchFuncWithContext: from.WatchWithContext,
-		ListWithContextFunc: func(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
-			return inPages(func(next string) (*v1alpha1.GuardedStatefulAppList, error) {
-				page, err := from.ListWithContext(ctx, metav1.ListOptions{Limit: appsPerPage, Continue: next})
-				apps, _ := page.(*v1alpha1.GuardedStatefulAppList)
-				return apps, err
-			})
-		},
-	}
-}
-
-func inPages(read func(next string) (*v1alpha1.GuardedStatefulAppList, error)) (*v1alpha1.GuardedStatefulAppList, error) {
-	all := &v1alpha1.GuardedStatefulAppList{}
-	for {
-		page, err := read(all.Continue)
-		if err != nil {
-			return nil, err
-		}
-		for i := range page.Items {
-			App(&page.Items[i])
-		}
-		if all.ListMeta, all.Items = page.ListMeta, append(all.Items, page.Items...); all.Continue == "" {
-			return all, nil
-		}
-	}
+	apps, _ := all.(*v1alpha1.GuardedStatefulAppList)
+	return apps, err
 }

@@ -22,7 +22,7 @@ import (
 func TestInformerListsAppsInPages(t *testing.T) {
 	const apps = 100
 	largest, expiresAt := 0, apps
-	paged := trim.PagedApps(&toolscache.ListWatch{ListWithContextFunc: func(_ context.Context, o metav1.ListOptions) (runtime.Object, error) {
+	paged := trim.Paged(&toolscache.ListWatch{ListWithContextFunc: func(_ context.Context, o metav1.ListOptions) (runtime.Object, error) {
 		page := &v1alpha1.GuardedStatefulAppList{ListMeta: metav1.ListMeta{ResourceVersion: "7"}}
 		from, _ := strconv.Atoi(o.Continue)
 		if from > expiresAt {
@@ -37,7 +37,7 @@ func TestInformerListsAppsInPages(t *testing.T) {
 		}
 		largest = max(largest, len(page.Items))
 		return page, nil
-	}})
+	}}, &v1alpha1.GuardedStatefulApp{})
 	list, err := paged.ListWithContext(t.Context(), metav1.ListOptions{ResourceVersion: "0", Limit: 500})
 	if err != nil {
 		t.Fatal(err)
