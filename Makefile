@@ -337,7 +337,7 @@ test-envtest: bin/gotestsum ### Test what needs an API server: the CRDs, the pol
 	@$(call tagged,integration ':!test/integration/handover' $(quiet_tests:%=':!%'),-p 3 -timeout 25m)
 
 .PHONY: test-full-node
-test-full-node: ### Count the manager's requests while 60 apps fail over, and lose hosts beside thousands of old incidents (a quiet machine; 10 minutes).
+test-full-node: ### Count the manager's requests while 60 apps fail over, and lose hosts beside thousands of old incidents (a quiet machine; 15 minutes).
 	@go test -vet=off -count 1 -v -timeout 30m $$(hack/tagged integration $(quiet_tests)) $(TESTFLAGS)
 
 .PHONY: test-handover
