@@ -69,7 +69,7 @@ func (h Host) drivers() (drivers []string) {
 }
 
 func (h Host) hasVirtualDisks() bool {
-	return slices.ContainsFunc(h.drivers(), byHypervisor.MatchString)
+	return slices.ContainsFunc(h.drivers(), byHypervisor)
 }
 
 // detachNeedsMachine reports whether the detach of a volume is known to wait for the machine, as that of EBS does.

@@ -4,7 +4,7 @@
 package forecast
 
 import (
-	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -12,8 +12,8 @@ import (
 // Storage is what is known of a kind of CSI driver. docs/guides/storage.md has the same table, with the source of each figure.
 type Storage struct {
 	Name string
-	// drivers matches the names of its CSI drivers.
-	drivers *regexp.Regexp
+	// drivers matches the names of its CSI drivers. It is asked for each volume in each look at a host, and so is no regexp.
+	drivers func(name string) bool
 	// Wait is how long the next pod may have to wait for its volume, and WaitsFor says for what.
 	Wait     time.Duration
 	WaitsFor string
@@ -39,8 +39,20 @@ const (
 )
 
 // named matches drivers' names, also behind a prefix. Rook puts its namespace there.
-func named(names ...string) *regexp.Regexp {
-	return regexp.MustCompile(`(^|[.-])(` + strings.ReplaceAll(strings.Join(names, "|"), ".", `\.`) + `)$`)
+func named(names ...string) func(string) bool {
+	return func(driver string) bool {
+		return slices.ContainsFunc(names, func(name string) bool {
+			prefix, ends := strings.CutSuffix(driver, name)
+			return ends && (prefix == "" || strings.HasSuffix(prefix, ".") || strings.HasSuffix(prefix, "-"))
+		})
+	}
+}
+
+func isDemocratic(driver string) bool { return strings.Contains(driver, "democratic-csi") }
+
+func isNFS(driver string) bool {
+	_, protocol, _ := strings.Cut(driver, "democratic-csi")
+	return named("nfs.csi.k8s.io", "nfs.csi.ceph.com")(driver) || strings.Contains(protocol, "nfs")
 }
 
 const (
@@ -54,8 +66,8 @@ const (
 var knownStorage = []Storage{
 	{Name: CephRBD, drivers: named("rbd.csi.ceph.com"), Wait: 40 * time.Second, WaitsFor: oldClient, EnforcesNothing: true},
 	{Name: "CephFS", drivers: named("cephfs.csi.ceph.com"), Wait: 70 * time.Second, WaitsFor: oldClient, EnforcesNothing: true},
-	{Name: "NFS", drivers: regexp.MustCompile(`(^|[.-])nfs\.csi\.(k8s\.io|ceph\.com)$|democratic-csi.*nfs`), Wait: 90 * time.Second, WaitsFor: "the lease of the old locks", EnforcesNothing: true},
-	{Name: "democratic-csi", drivers: regexp.MustCompile(`democratic-csi`), EnforcesNothing: true},
+	{Name: "NFS", drivers: isNFS, Wait: 90 * time.Second, WaitsFor: "the lease of the old locks", EnforcesNothing: true},
+	{Name: "democratic-csi", drivers: isDemocratic, EnforcesNothing: true},
 	{Name: "Synology", drivers: named("csi.san.synology.com"), EnforcesNothing: true},
 	{Name: Longhorn, drivers: named("driver.longhorn.io"), Wait: 35 * time.Second, WaitsFor: "the new engine"},
 	{Name: LINSTOR, drivers: named("linstor.csi.linbit.com"), Wait: 20 * time.Second, WaitsFor: "the quorum"},
@@ -76,8 +88,9 @@ var byHypervisor = named("csi.vsphere.vmware.com", "cinder.csi.openstack.org", P
 
 // StorageOf returns what is known of a CSI driver. That is the zero value for one that is not known.
 func StorageOf(driver string) Storage {
+	driver = strings.ToLower(driver)
 	for _, s := range knownStorage {
-		if s.drivers.MatchString(strings.ToLower(driver)) {
+		if s.drivers(driver) {
 			return s
 		}
 	}
