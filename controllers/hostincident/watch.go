@@ -14,6 +14,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -26,6 +27,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
@@ -58,17 +60,13 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 				}
 			}
 			return held
-		case *corev1.Pod:
-			return request(o.Spec.NodeName)
-		case *storagev1.VolumeAttachment:
-			return request(o.Spec.NodeName)
 		default:
 			return nil
 		}
 	})
 	guarded, ours := hasLabel(v1alpha1.LabelApp), hasLabel(v1alpha1.LabelGuardedVolume)
 	err := ctrl.NewControllerManagedBy(mgr).Named("traffic").
-		Watches(&corev1.Pod{}, enqueueAfterDelay(), builder.WithPredicates(guarded, predicate.NewPredicateFuncs(unreadyByOthers))).
+		Watches(&corev1.Pod{}, enqueueAfterDelay(), builder.WithPredicates(guarded, predicate.NewPredicateFuncs(hasLostEndpoint))).
 		WithOptions(controller.Options{MaxConcurrentReconciles: workers}).
 		Complete(reconcile.Func(func(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 			r.RestoreTraffic(ctx, req.Name)
@@ -82,12 +80,42 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 		Watches(&v1alpha1.HostIncident{}, byNode, builder.WithPredicates(incidentComesOrVanishes)).
 		Watches(&v1alpha1.HostAttestation{}, byNode).
 		Watches(&v1alpha1.GuardedStatefulApp{}, byNode, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		Watches(&corev1.Pod{}, byNode, builder.WithPredicates(guarded)).
-		Watches(&storagev1.VolumeAttachment{}, byNode, builder.WithPredicates(ours)).
+		Watches(&corev1.Pod{}, r.enqueueItsHost(), builder.WithPredicates(guarded)).
+		Watches(&storagev1.VolumeAttachment{}, r.enqueueItsHost(), builder.WithPredicates(ours)).
 		WatchesRawSource(source.Channel(hosts, &handler.EnqueueRequestForObject{})).
 		WatchesRawSource(source.Func(r.enqueueLate)).
 		WithOptions(controller.Options{MaxConcurrentReconciles: workers}).
 		Complete(r)
+}
+
+// arrivalsDelay is how long a host that takes the pods of a full one collects their events. Each of those pods has about ten.
+const arrivalsDelay = time.Second
+
+// enqueueItsHost enqueues the host of a pod or a VolumeAttachment. Only what ends or is held is urgent during the rush of another
+// host: a failure shows in the probes, the Lease and the Node.
+func (r *Reconciler) enqueueItsHost() handler.EventHandler {
+	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+	enqueue := func(o client.Object, gone bool, q queue) {
+		host, ends := "", gone || o.GetDeletionTimestamp() != nil
+		switch o := o.(type) {
+		case *corev1.Pod:
+			host, ends = o.Spec.NodeName, ends || placement.Finished(o)
+		case *storagev1.VolumeAttachment:
+			host = o.Spec.NodeName
+		}
+		var delay time.Duration
+		if held := o.GetLabels()[v1alpha1.LabelHold] != ""; !ends && !held && r.Rush.Any() && !r.Rush.Has(host) {
+			delay = arrivalsDelay
+		}
+		for _, its := range request(host) {
+			q.AddAfter(its, delay)
+		}
+	}
+	return handler.Funcs{
+		CreateFunc: func(_ context.Context, e event.CreateEvent, q queue) { enqueue(e.Object, false, q) },
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) { enqueue(e.ObjectNew, false, q) },
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) { enqueue(e.Object, true, q) },
+	}
 }
 
 // incidentComesOrVanishes leaves out old incidents, of which a new leader may find thousands, and thousands may go at once.
