@@ -131,7 +131,7 @@ func TestReleasesStopInTheMiddle(t *testing.T) {
 			s.say(c.fault)
 			s.run(time.Minute)
 			left := plan.MaxReleases - len(s.Pods)
-			s.check(*leftByThen >= 2 && left <= *leftByThen+1, fmt.Sprintf("%d pods had left at the change, and %d in the end", *leftByThen, left))
+			s.check(*leftByThen >= 2 && left <= *leftByThen+1 && len(s.Pods) > 0, fmt.Sprintf("%d pods had left at the change, and %d in the end", *leftByThen, left))
 			s.Violations = nil // the device has lied
 		})
 	}
