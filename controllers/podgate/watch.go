@@ -66,10 +66,7 @@ func (r *Reconciler) watches() []watch {
 
 // namespacesOnVolumesOf returns the namespace of a pod, and those with a claim on one of its volumes.
 func (r *Reconciler) namespacesOnVolumesOf(ctx context.Context, pod client.Object) []reconcile.Request {
-	var claims []string
-	for _, claim := range podfacts.ClaimsOf(pod.(*corev1.Pod)) {
-		claims = append(claims, pod.GetNamespace()+"/"+claim)
-	}
+	claims := podfacts.ClaimKeysOf(pod.(*corev1.Pod))
 	out := []reconcile.Request{{NamespacedName: types.NamespacedName{Name: pod.GetNamespace()}}}
 	index, err := storage.ReadClaimIndex(ctx, r.Client, claims)
 	if err != nil {
