@@ -19,9 +19,7 @@ import (
 
 func TestOnlySettledIncidentsHaveTheLabel(t *testing.T) {
 	const day = 24 * time.Hour
-	config := &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}, Spec: v1alpha1.GuardConfigSpec{
-		FenceBudget: v1alpha1.FenceBudget{Count: 2, WindowSeconds: 3600}, IncidentRetention: v1alpha1.IncidentRetention{PerNode: 10, MaxAgeSeconds: 30 * 86400}}}
-	s := newTestCluster(t, config)
+	s := newDefaultCluster(t)
 	fenced := func(h *v1alpha1.HostIncident) { h.Status.Attempts = []v1alpha1.Attempt{{ID: "off-1"}} }
 	s.createIncident("quiet", 1, 11*time.Minute)
 	s.createIncident("fenced", 1, 25*time.Hour, fenced)
@@ -36,25 +34,12 @@ func TestOnlySettledIncidentsHaveTheLabel(t *testing.T) {
 	s.createIncident("open", 1, 2*day, func(h *v1alpha1.HostIncident) {
 		h.Status.Step, h.Labels = v1alpha1.StepResolved, map[string]string{v1alpha1.LabelSettled: ""}
 	})
-	expect := func(want ...string) {
-		t.Helper()
-		s.reconcile()
-		var list v1alpha1.HostIncidentList
-		s.must(s.List(t.Context(), &list, client.HasLabels{v1alpha1.LabelSettled}))
-		var got []string
-		for _, h := range list.Items {
-			got = append(got, h.Spec.NodeName)
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("%q have the label, want %q", got, want)
-		}
-	}
-	expect("fenced", "quiet")
+	s.expectLabelled(v1alpha1.LabelSettled, "fenced", "quiet")
 
-	config = s.config()
+	config := s.config()
 	config.Spec.FenceBudget.WindowSeconds = 2 * 86400
 	s.must(s.Update(t.Context(), config))
-	expect("quiet")
+	s.expectLabelled(v1alpha1.LabelSettled, "quiet")
 }
 
 func newDefaultCluster(t *testing.T) *testCluster {
@@ -76,15 +61,21 @@ func TestPoliciesSkipOnlyIncidentsThatAreOver(t *testing.T) {
 	s.createIncident("open", 1, 0, func(h *v1alpha1.HostIncident) {
 		h.Status.Step, h.Labels = v1alpha1.StepResolved, map[string]string{v1alpha1.LabelOver: "true"}
 	})
+	s.expectLabelled(v1alpha1.LabelOver, "just-closed", "lifted")
+}
+
+// expectLabelled reconciles, and checks the incidents of which nodes have a label.
+func (s *testCluster) expectLabelled(label string, want ...string) {
+	s.t.Helper()
 	s.reconcile()
 	var list v1alpha1.HostIncidentList
-	s.must(s.List(t.Context(), &list, client.HasLabels{v1alpha1.LabelOver}))
+	s.must(s.List(s.t.Context(), &list, client.HasLabels{label}))
 	var got []string
 	for _, h := range list.Items {
 		got = append(got, h.Spec.NodeName)
 	}
-	if want := []string{"just-closed", "lifted"}; !slices.Equal(got, want) {
-		t.Errorf("%q have the label, want %q", got, want)
+	if !slices.Equal(got, want) {
+		s.t.Errorf("%q have the label, want %q", got, want)
 	}
 }
 
