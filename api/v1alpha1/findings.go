@@ -275,9 +275,10 @@ const (
 	// docs/guides/ceph.md#the-rights-of-the-ceph-user.
 	ReasonBanCannotBeLifted = "BanCannotBeLifted"
 
-	// As a finding: Holdfast's test to put an address on Ceph's blocklist has failed, so it counts on no ban.
+	// As a finding: Holdfast's test to put an address on Ceph's blocklist has failed, or has had no answer for 15 minutes,
+	// so it counts on no ban.
 	//
-	// Remedy: Read the error in the log of csi-addons' controller, and upgrade ceph-csi if its version is 3.16.0. See
+	// Remedy: Check that csi-addons' controller runs, and read its log. Upgrade ceph-csi if its version is 3.16.0. See
 	// docs/guides/ceph.md#the-rights-of-the-ceph-user.
 	ReasonBanCannotBeSet = "BanCannotBeSet"
 

@@ -126,6 +126,8 @@ const (
 	LabelLiftTest = "guard.holdfast.dev/lift-test"
 	// AnnotationBanTest on such a NetworkFence is the result of its last ban: `Untested`, `Works` or `Fails`.
 	AnnotationBanTest = "guard.holdfast.dev/ban-test"
+	// AnnotationBanTestAsked on such a NetworkFence says since when csi-addons has been asked for the test's present step.
+	AnnotationBanTestAsked = "guard.holdfast.dev/ban-test-asked"
 	// LabelOver marks a HostIncident that has ended, so that the admission policies skip it; the value is "true".
 	LabelOver = "guard.holdfast.dev/over"
 	// LabelSettled marks a HostIncident that is long over, and that the manager no longer reads live; the value is "true".

@@ -51,6 +51,8 @@ func (s *state) checkBlocklist(method string, n *corev1.Node) v1alpha1.HostReadi
 		h.Message = blocklist.CannotLift(clients[0].Class)
 	case clients[0].Lift == blocklist.LiftCannotBan:
 		h.Message = blocklist.CannotBan(clients[0].Class)
+	case clients[0].Lift == blocklist.LiftUnanswered:
+		h.Message = blocklist.Unanswered(clients[0].Class)
 	default:
 		h.Message = "no test has shown yet that a ban can be set and lifted; it runs while an app is in mode Enforce, and takes a minute"
 	}

@@ -221,9 +221,10 @@ func TestSetupNamesTheRightsOfTheCephUser(t *testing.T) {
 	s.sync(s.file(threeBMCs))
 	s.says(right, "the Secret ceph/csi-rbd-secret", "the-rights-of-the-ceph-user", "no: mds")
 	for lift, want := range map[blocklist.Lift][]string{
-		"":                  {right, "5s for the blocklist"},
-		blocklist.LiftFails: {right, "Its last test has failed", "no: 5s for the blocklist"},
-		blocklist.LiftWorks: {"5s for the blocklist", "no: " + right},
+		"":                       {right, "5s for the blocklist"},
+		blocklist.LiftFails:      {right, "Its last test has failed", "no: 5s for the blocklist"},
+		blocklist.LiftUnanswered: {"Repair csi-addons", "no: " + right, "no: 5s for the blocklist"},
+		blocklist.LiftWorks:      {"5s for the blocklist", "no: " + right},
 	} {
 		record, err := json.Marshal(blocklist.Record{Clients: []blocklist.Client{{Class: "holdfast-rbd", Lift: lift}}})
 		if err != nil {

@@ -12,7 +12,11 @@ import (
 
 // The results of the manager's test whether the bans of a class can be lifted. The package that writes them would link gRPC into the
 // plugin. TestSetupNamesTheRightsOfTheCephUser has that package write them.
-const liftWorks, liftFails = "Works", "Fails"
+const (
+	liftWorks      = "Works"
+	liftFails      = "Fails"
+	liftUnanswered = "Unanswered"
+)
 
 // liftOf returns that result as the Nodes record it, or "".
 func (p *planner) liftOf(class string) (result string) {
@@ -31,11 +35,15 @@ func (p *planner) liftOf(class string) (result string) {
 }
 
 // checkCephUser names the rights of a class's Ceph user, unless Rook has made that user or the manager has seen them work. It returns
-// false if they are known to be missing.
+// false if Holdfast is known to set no ban.
 func (p *planner) checkCephUser(c fenceClass) bool {
 	lift := p.liftOf(c.name)
 	if lift == liftWorks || lift == "" && strings.HasPrefix(c.secret, "rook-csi-") {
 		return true
+	}
+	if lift == liftUnanswered {
+		p.step("Repair csi-addons, which does not answer Holdfast's test of the NetworkFenceClass " + c.name + ". Until then, no node is banned.")
+		return false
 	}
 	rights := `mon 'allow command "osd blocklist"'`
 	if !isRBD(c.driver) {

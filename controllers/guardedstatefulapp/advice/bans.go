@@ -32,6 +32,8 @@ func (a *Adviser) banFindings(ctx context.Context, s *subject) (out []v1alpha1.F
 				out = append(out, finding(v1alpha1.ReasonBanCannotBeLifted, "", "%s", blocklist.CannotLift(c.Class)))
 			case c.Lift == blocklist.LiftCannotBan:
 				out = append(out, finding(v1alpha1.ReasonBanCannotBeSet, "", "%s", blocklist.CannotBan(c.Class)))
+			case c.Lift == blocklist.LiftUnanswered:
+				out = append(out, finding(v1alpha1.ReasonBanCannotBeSet, "", "%s", blocklist.Unanswered(c.Class)))
 			}
 		}
 		for host, incident := range s.Incidents {

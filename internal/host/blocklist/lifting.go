@@ -35,6 +35,8 @@ const (
 	LiftFails Lift = "Fails"
 	// LiftCannotBan: a ban could be lifted, but none can be set.
 	LiftCannotBan Lift = "CannotBan"
+	// LiftUnanswered: csi-addons has not answered the test for answerWithin.
+	LiftUnanswered Lift = "Unanswered"
 )
 
 // banResult is the value of v1alpha1.AnnotationBanTest. A test of an earlier version of Holdfast lacks it, and counts by its lifting
@@ -55,7 +57,13 @@ func banResultOf(test *unstructured.Unstructured) banResult {
 const (
 	repeatPassedAfter = 10 * time.Minute
 	repeatOtherAfter  = time.Minute
+	// repeatBesideIncidentAfter is for a test that has passed. An incident may stay open for days.
+	repeatBesideIncidentAfter = time.Hour
 )
+
+// answerWithin is how long a test's last result stands while csi-addons does not answer. It writes no status if its controller
+// is down, or finds no leading sidecar.
+const answerWithin = 15 * time.Minute
 
 // reserved are the networks that RFC 5737 reserves for documentation.
 var reserved = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("198.51.100.0/24"), netip.MustParsePrefix("203.0.113.0/24")}
@@ -82,6 +90,12 @@ func CannotBan(class string) string {
 		"ceph-csi 3.16.0 can set no ban: use a later version", class)
 }
 
+// Unanswered tells people about a class whose test csi-addons does not carry out.
+func Unanswered(class string) string {
+	return fmt.Sprintf("Holdfast sets no ban of NetworkFenceClass %s, because csi-addons does not answer its test, the NetworkFence %s. "+
+		"Check that the controller of csi-addons runs, and that the CSIAddonsNodes of the driver's controller pods are Connected", class, LiftTestName(class))
+}
+
 // liftTests are the tests of one round of the Recorder.
 type liftTests struct {
 	Recorder
@@ -89,7 +103,7 @@ type liftTests struct {
 	classes []string
 	fences  []unstructured.Unstructured
 	nodes   []corev1.Node
-	// quiet is true while every open incident is resolved. csi-addons may be down otherwise, and a test that has passed is not repeated.
+	// quiet is true while every open incident is resolved. csi-addons may be down otherwise, and a test that has passed is repeated later.
 	quiet bool
 	// changed is set when a test was given its next step.
 	changed *atomic.Bool
@@ -118,6 +132,8 @@ func (t liftTests) result(class string) Lift {
 	}
 	state := field(test, "spec", "fenceState")
 	switch done, err := confirms(test, state); {
+	case awaitsAnswer(test) && t.sinceAsked(test) >= answerWithin:
+		return LiftUnanswered
 	case banResultOf(test) == banFails && !(done && state == fenced), err != nil && state == fenced:
 		return LiftCannotBan
 	case err != nil:
@@ -127,6 +143,22 @@ func (t liftTests) result(class string) Lift {
 	default:
 		return ""
 	}
+}
+
+// awaitsAnswer reports whether a test's status is still that of an earlier step.
+func awaitsAnswer(test *unstructured.Unstructured) bool {
+	done, failure := confirms(test, field(test, "spec", "fenceState"))
+	return !done && failure == nil
+}
+
+// sinceAsked returns the age of v1alpha1.AnnotationBanTestAsked.
+func (t liftTests) sinceAsked(test *unstructured.Unstructured) time.Duration {
+	asked, _ := time.Parse(time.RFC3339, test.GetAnnotations()[v1alpha1.AnnotationBanTestAsked]) // without a time, it is long ago
+	return t.Clock.Since(asked)
+}
+
+func (t liftTests) noteAsked(test *unstructured.Unstructured) {
+	_ = unstructured.SetNestedField(test.Object, t.Clock.Now().UTC().Format(time.RFC3339), "metadata", "annotations", v1alpha1.AnnotationBanTestAsked)
 }
 
 // writes returns what starts and continues the tests, and ends those of other classes.
@@ -174,6 +206,7 @@ func (t liftTests) run(ctx context.Context, class string, free []string) error {
 	}
 	if test == nil {
 		wanted.SetAnnotations(map[string]string{v1alpha1.AnnotationBanTest: string(banUntested)})
+		t.noteAsked(wanted)
 		err = t.Client.Create(ctx, wanted)
 		t.changed.CompareAndSwap(false, err == nil)
 		err = client.IgnoreAlreadyExists(err) // the last one is being deleted
@@ -190,12 +223,13 @@ func (t liftTests) step(ctx context.Context, test *unstructured.Unstructured, ci
 	state, ban := field(test, "spec", "fenceState"), banResultOf(test)
 	done, failure := confirms(test, state)
 	due := !slices.Equal(cidrsOf(test), cidrs) || ban == ""
+	mayRepeat := t.quiet || t.sinceAsked(test) >= repeatBesideIncidentAfter
 	switch {
 	case state == fenced && done:
 		return t.change(ctx, test, unfenced, cidrsOf(test), banWorks)
 	case state == fenced && failure != nil:
 		return t.change(ctx, test, unfenced, cidrsOf(test), banFails)
-	case state == fenced, passed && !(done && t.quiet):
+	case state == fenced, passed && !(done && mayRepeat):
 		return nil
 	case done && (due || ban == banUntested):
 		return t.change(ctx, test, fenced, cidrs, cmp.Or(ban, banWorks))
@@ -211,6 +245,9 @@ func (t liftTests) change(ctx context.Context, test *unstructured.Unstructured, 
 	_ = unstructured.SetNestedField(next.Object, state, "spec", "fenceState") // it has a spec
 	_ = unstructured.SetNestedStringSlice(next.Object, cidrs, "spec", "cidrs")
 	_ = unstructured.SetNestedField(next.Object, string(ban), "metadata", "annotations", v1alpha1.AnnotationBanTest)
+	if !awaitsAnswer(test) {
+		t.noteAsked(next)
+	}
 	err := t.Client.Patch(ctx, next, client.MergeFrom(test))
 	t.changed.CompareAndSwap(false, err == nil)
 	return err

@@ -6,9 +6,11 @@ package blocklist
 import (
 	"slices"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
@@ -148,4 +150,37 @@ func TestLiftingAloneCountsOnlyFromAnEarlierVersion(t *testing.T) {
 	c.expectLift(LiftWorks) // its first ban is under way
 	c.runAddons(fenced)
 	c.expectLift(LiftCannotBan)
+}
+
+func TestUnansweredTestDoesNotStayPassed(t *testing.T) {
+	open := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "b-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "b"}}
+	open.Status.Step = v1alpha1.StepFencing
+	for name, test := range map[string]struct {
+		incidents []client.Object
+		// lastAnswer is that to the repeated ban. Without it, csi-addons is silent from the repetition on.
+		lastAnswer string
+	}{
+		"at the ban":              {},
+		"at its end":              {lastAnswer: confirmations[fenced]},
+		"beside an open incident": {incidents: []client.Object{open}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, append(test.incidents, reportOf("DaemonSet", "10.0.0.1/32"), app(v1alpha1.ModeEnforce))...)
+			c.runAddons("")
+			c.clock.Step(repeatBesideIncidentAfter + repeatPassedAfter)
+			c.expectLift(LiftWorks)
+			if test.lastAnswer != "" {
+				c.answer("Succeeded", test.lastAnswer)
+				c.expectLift(LiftWorks)
+			}
+			c.clock.Step(answerWithin - time.Second)
+			c.expectLift(LiftWorks)
+			for range 3 {
+				c.clock.Step(repeatOtherAfter)
+				c.expectLift(LiftUnanswered)
+			}
+			c.runAddons("")
+			c.expectLift(LiftWorks)
+		})
+	}
 }
