@@ -189,6 +189,27 @@ func TestThrottlingDoesNotHideMissingRights(t *testing.T) {
 	}
 }
 
+func TestRightsDoNotStayProvenWithoutAnAnswer(t *testing.T) {
+	c := newCloud(t)
+	for _, step := range []struct {
+		after  time.Duration
+		answer error
+		ready  string
+	}{
+		{0, nil, "True"},
+		{rightsEvery + time.Second, fencing.ErrUnreachable, "True"},
+		{platformRightsSilence, fencing.ErrUnreachable, "False"},
+		{platformRightsRetry + time.Second, nil, "True"},
+		{rightsEvery + time.Second, fencing.ErrUnreachable, "True"},
+	} {
+		c.source.Step(step.after)
+		c.rightsErr = step.answer
+		if h := c.check(); h.Ready != step.ready {
+			t.Errorf("%v after %s: %+v", step.answer, step.after, h)
+		}
+	}
+}
+
 func TestNotFoundIsGone(t *testing.T) {
 	for _, test := range []struct {
 		what          string
