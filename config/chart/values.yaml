@@ -56,6 +56,11 @@ witness:
   # GuardConfig enables them. If you set this to false later, the objects that exist stay.
   enabled: true
 
+flowSchemas:
+  # Gives Holdfast's requests priority at an overloaded API server. Set it to false if your platform refuses FlowSchemas.
+  # On GKE, which restricts them, they are always left out.
+  enabled: true
+
 # These values bind Holdfast's optional ClusterRoles. kubectl guard setup says which of them your cluster needs.
 bindings:
   # Lets Holdfast put a node that is proven off on Ceph's blocklist. It needs csi-addons.

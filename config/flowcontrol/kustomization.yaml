@@ -5,3 +5,6 @@ kind: Kustomization
 # kubectl kustomize config/flowcontrol | sed 's/holdfast-system/NAMESPACE/g' | kubectl apply --server-side -f -
 resources:
 - flow_schemas.yaml
+# Holdfast works without them, and some platforms refuse them. hack/deploy applies them apart, by this label.
+labels:
+- pairs: {app.kubernetes.io/component: flow-control}

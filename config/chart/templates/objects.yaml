@@ -15,6 +15,10 @@ chart cannot differ from `kubectl apply`. Values change only what values.yaml li
 {{- $wanted = eq $.Values.fenceAgents.enabled (eq $part "fence-agents") }}
 {{- else if $ofAgents }}
 {{- $wanted = $.Values.witness.enabled }}
+{{- else if eq $kind "FlowSchema" }}
+{{- /* helm upgrade --reuse-values from an earlier chart has no such value. */}}
+{{- $enabled := dig "enabled" true ($.Values.flowSchemas | default dict) }}
+{{- $wanted = and $enabled (not (contains "-gke." $.Capabilities.KubeVersion.Version)) }}
 {{- else if eq $kind "Namespace" }}
 {{- /* Helm makes the namespace itself. Only helm template, which reads no cluster, has to write it. */}}
 {{- $wanted = not (include "holdfast.readsCluster" $) }}

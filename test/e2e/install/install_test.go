@@ -43,6 +43,7 @@ type installer struct {
 func TestKubectl(t *testing.T) {
 	s := newSite(t)
 	s.checkDevelopment()
+	s.checkRefusedFlowSchemas()
 	s.checkInstaller(installer{
 		undeploy:        "make undeploy",
 		install:         func() { s.manual("README.md", "make deploy") },
@@ -213,6 +214,16 @@ func (s *site) checkDevelopment() {
 	s.eventually("kubectl wait guardconfig cluster --for condition=PoliciesEffective --timeout 0")
 	stop()
 	s.shell("make undeploy")
+	s.checkRemoved()
+}
+
+// checkRefusedFlowSchemas deploys to a cluster that takes none, as a managed one may.
+func (s *site) checkRefusedFlowSchemas() {
+	const policy = " -f test/e2e/install/testdata/no-flowschemas.yaml"
+	s.shell("kubectl apply" + policy)
+	s.eventually("kubectl apply --dry-run=server -k config/flowcontrol 2>&1 | grep 'takes no FlowSchemas'")
+	s.manual("README.md", "make deploy")
+	s.shell("make undeploy\nkubectl delete" + policy)
 	s.checkRemoved()
 }
 

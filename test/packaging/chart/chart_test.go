@@ -106,8 +106,13 @@ func TestPackageEqualsCommittedChart(t *testing.T) {
 // render returns the objects of helm template, without the hooks of the chart's test.
 func render(t *testing.T, namespace string, set values) (objects, error) {
 	t.Helper()
+	return renderFor(t, common.DefaultCapabilities, namespace, set)
+}
+
+func renderFor(t *testing.T, cluster *common.Capabilities, namespace string, set values) (objects, error) {
+	t.Helper()
 	holdfast := committed(t)
-	all, err := util.ToRenderValues(holdfast, set, common.ReleaseOptions{Name: "holdfast", Namespace: namespace}, common.DefaultCapabilities)
+	all, err := util.ToRenderValues(holdfast, set, common.ReleaseOptions{Name: "holdfast", Namespace: namespace}, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -142,6 +147,7 @@ func TestChartEqualsConfig(t *testing.T) {
 		"fence agents":            {set: values{"fenceAgents": values{"enabled": true}}, config: []string{"fence-agents"}},
 		"Prometheus":              {set: values{"prometheus": values{"enabled": true}}, config: []string{"default", "prometheus"}},
 		"no agents":               {set: values{"witness": values{"enabled": false}}, config: []string{"default"}, without: agents},
+		"no FlowSchemas":          {set: values{"flowSchemas": values{"enabled": false}}, config: []string{"default"}, without: kustomized(t, "flowcontrol")},
 		"no agents, by Kustomize": {set: values{"witness": values{"enabled": false}}, config: []string{"without-witness"}},
 		"only fence agents":       {set: values{"witness": values{"enabled": false}, "fenceAgents": values{"enabled": true}}, config: []string{"fence-agents/without-witness"}},
 		"bindings": {set: values{"bindings": values{"blocklist": true, "csiLeases": []any{"rook-ceph"}, "controlPlaneLeases": []any{"kube-system"},
@@ -168,6 +174,20 @@ func TestChartEqualsConfig(t *testing.T) {
 				t.Errorf("only the chart has %s", key)
 			}
 		})
+	}
+}
+
+func TestGKEGetsNoFlowSchemas(t *testing.T) {
+	gke := common.DefaultCapabilities.Copy()
+	gke.KubeVersion.Version = "v1.36.2-gke.1234000"
+	got, err := renderFor(t, gke, "holdfast-system", nil)
+	if err != nil || got[managers] == nil {
+		t.Fatalf("the chart has no managers: %v", err)
+	}
+	for key := range kustomized(t, "flowcontrol") {
+		if got[key] != nil {
+			t.Errorf("the chart has %s", key)
+		}
 	}
 }
 
