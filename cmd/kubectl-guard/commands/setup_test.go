@@ -327,7 +327,7 @@ func (s *site) addCeph(withSidecar ...string) {
 		s.add("StorageClass /"+kind, "provisioner: "+kind+".csi.ceph.com, parameters: {clusterID: one}")
 	}
 	for _, kind := range withSidecar {
-		s.add("CSIAddonsNode rook/"+kind, "spec: {driver: {name: "+kind+".csi.ceph.com}}")
+		s.add("CSIAddonsNode rook/"+kind, "spec: {driver: {name: "+kind+".csi.ceph.com}}, status: {state: Connected}")
 	}
 }
 
@@ -459,10 +459,22 @@ func TestSetupLeavesOutTheObjectsOfOthers(t *testing.T) {
 	}
 }
 
+func TestSetupCountsOnlyConnectedSidecars(t *testing.T) {
+	s := newSite(t, "", "")
+	s.addCeph()
+	s.add("CSIAddonsNode rook/node-1", "spec: {driver: {name: rbd.csi.ceph.com}}, status: {state: Failed}")
+	s.add("Driver rook/rbd.csi.ceph.com", "")
+	s.setUp(s.file(threeBMCs))
+	s.says("Run the sidecar", "patch drivers", "not connected to the CSIAddonsNodes node-1", "no: for the blocklist in")
+	s.add("Driver rook/rbd.csi.ceph.com", ofHelm)
+	s.setUp(s.file(threeBMCs))
+	s.says("Turn it on in the chart", "no: patch drivers")
+}
+
 func TestSetupBelievesNoTenantsSidecar(t *testing.T) {
 	s := newSite(t, "", "")
 	s.addCeph()
-	s.add("CSIAddonsNode shop/node-1", "spec: {driver: {name: cephfs.csi.ceph.com}}")
+	s.add("CSIAddonsNode shop/node-1", "spec: {driver: {name: cephfs.csi.ceph.com}}, status: {state: Connected}")
 	s.add("Driver shop/rbd.csi.ceph.com", "")
 	s.setUp(s.file(threeBMCs))
 	s.says("Run the sidecar", "CSIAddonsNodes are ignored in shop", "provisioner: rbd", "no: provisioner: cephfs", "no: kubectl -n shop")

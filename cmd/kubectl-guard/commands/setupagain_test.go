@@ -289,7 +289,7 @@ func (d *drawn) wantTenantsIgnored(f flags) {
 		"Lease a/" + admission.ManagersLease: "", "Lease a/external-attacher-leader-csi-example-com": "", "Lease a/kube-scheduler": "",
 		"ServiceAccount a/" + admission.DefaultManager: "", "Pod a/manager": managerWithRole, "BareMetalHost a/node-1": managedMachine,
 		"Prometheus a/main": "", "PrometheusRule a/holdfast": "", "ServiceMonitor a/holdfast-manager": "", "Secret a/bmcs": "",
-		"CSIAddonsNode a/node-1":            "spec: {driver: {name: cephfs.csi.ceph.com}}",
+		"CSIAddonsNode a/node-1":            "spec: {driver: {name: cephfs.csi.ceph.com}}, status: {state: Connected}",
 		"RoleBinding a/holdfast-csi-leases": "subjects: [{kind: User, name: tenant}]",
 	} {
 		d.add(key, body)

@@ -55,10 +55,7 @@ func (p *planner) planBlocklist() {
 	if len(ignored) > 0 {
 		p.found("CSIAddonsNodes are ignored in %s, because no ServiceAccount there may attach volumes.", some(ignored))
 	}
-	hasSidecar := map[string]bool{}
-	for i := range sidecars {
-		hasSidecar[text(&sidecars[i], "spec", "driver", "name")] = true
-	}
+	hasSidecar := p.driversWithSidecar(sidecars)
 	classes := p.planFenceClasses(stored, hasSidecar)
 	bound := p.bind("Holdfast may put a lost node on the storage's blocklist, so that the storage shuts out its client, and does not wait for it.", blocklistRole, "", p.manager())
 	p.blocklists = bound && len(classes) > 0
@@ -74,6 +71,23 @@ func (p *planner) planBlocklist() {
 	}
 }
 
+// driversWithSidecar returns the CSI drivers with a sidecar to which csi-addons is connected.
+func (p *planner) driversWithSidecar(sidecars []unstructured.Unstructured) map[string]bool {
+	drivers := map[string]bool{}
+	var unconnected []string
+	for i := range sidecars {
+		if text(&sidecars[i], "status", "state") == "Connected" {
+			drivers[text(&sidecars[i], "spec", "driver", "name")] = true
+		} else {
+			unconnected = append(unconnected, sidecars[i].GetName())
+		}
+	}
+	if len(unconnected) > 0 {
+		p.found("csi-addons is not connected to the CSIAddonsNodes %s. Their status.message says why.", some(unconnected))
+	}
+	return drivers
+}
+
 // listOfStorage returns the objects in the namespaces of CSI drivers, and the other namespaces that have some, which may be tenants'.
 func (p *planner) listOfStorage(apiVersion, kind string) (items []unstructured.Unstructured, ignored []string) {
 	items, _ = p.list(apiVersion, kind)
@@ -86,7 +100,7 @@ func (p *planner) askForSidecar(driver string) {
 	problem := "Run the sidecar of csi-addons with the CSI driver " + driver + ", or no node is banned. "
 	operated, _ := p.listOfStorage("csi.ceph.io/v1", "Driver")
 	i := slices.IndexFunc(operated, func(d unstructured.Unstructured) bool { return d.GetName() == driver })
-	if i < 0 || len(operated[i].GetOwnerReferences()) > 0 || operated[i].GetNamespace() == storagepods.DataFoundation {
+	if i < 0 || p.ofOthers(&operated[i]) || operated[i].GetNamespace() == storagepods.DataFoundation {
 		p.step(problem + "Turn it on in the chart or the operator that deploys the driver: " + manual("guides/ceph.md") + ".")
 		return
 	}

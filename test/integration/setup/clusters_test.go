@@ -93,7 +93,7 @@ func TestRook(t *testing.T) {
 
 	s.define("csiaddons.openshift.io", "v1alpha1", "NetworkFenceClass", "networkfenceclasses", "Cluster")
 	s.define("csiaddons.openshift.io", "v1alpha1", "CSIAddonsNode", "csiaddonsnodes", "Namespaced")
-	s.apply("{apiVersion: csiaddons.openshift.io/v1alpha1, kind: CSIAddonsNode, metadata: {name: node-1}, spec: {driver: {name: rook.rbd.csi.ceph.com}}}")
+	s.apply("{apiVersion: csiaddons.openshift.io/v1alpha1, kind: CSIAddonsNode, metadata: {name: node-1}, spec: {driver: {name: rook.rbd.csi.ceph.com}}, status: {state: Connected}}")
 	s.want(s.follow(setup...), "networkfence-secret-name: admin", "name: holdfast-blocklist", "5s for the blocklist")
 	s.want(s.run("kubectl get cephcluster rook -o yaml"), "key: mine", "key: guard.holdfast.dev/fenced")
 
