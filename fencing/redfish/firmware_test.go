@@ -95,6 +95,33 @@ func system(uuid, power, types string) http.Handler {
 		uuid, power, resetPath, types))
 }
 
+// dropReusedConnections makes the device close a connection when its second request arrives.
+func (f *firmware) dropReusedConnections() {
+	var clients sync.Map
+	f.Server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, known := clients.LoadOrStore(r.RemoteAddr, true); known {
+			panic(http.ErrAbortHandler)
+		}
+		f.ServeHTTP(w, r)
+	})
+}
+
+func TestReadableDeviceThatDropsReusedConnectionsTakesACommand(t *testing.T) {
+	for _, sessions := range []bool{false, true} {
+		f, driver := newFirmware(t), redfish.New()
+		f.dropReusedConnections()
+		f.Service.SessionsOnly = sessions
+		_, _ = driver.Observe(within(t), f.Target()) // its login may be dropped
+		if _, err := driver.Observe(within(t), f.Target()); err != nil {
+			t.Errorf("sessions %t: the second reading fails: %v", sessions, err)
+		}
+		r, err := driver.Isolate(within(t), f.Target(), permit)
+		if err != nil || r.After.Power != fencing.PowerOff || f.Commands(t) != (conformance.Commands{Off: 1}) {
+			t.Errorf("sessions %t: receipt %+v (%v), commands %+v", sessions, r, err, f.Commands(t))
+		}
+	}
+}
+
 func TestRedirectToTrailingSlash(t *testing.T) {
 	for _, status := range []int{http.StatusMovedPermanently, http.StatusTemporaryRedirect, http.StatusPermanentRedirect} {
 		for _, sessions := range []bool{false, true} {

@@ -18,7 +18,9 @@ type memory struct {
 	scheme scheme
 	// refused is the digest of the credentials that the last call was refused with, or zero.
 	refused [sha256.Size]byte
-	stored  time.Time
+	// dropsReused is true if each request needs a connection of its own.
+	dropsReused bool
+	stored      time.Time
 }
 
 // memoryLasts is how long a memory is kept that no call renews.
@@ -36,14 +38,14 @@ func (d Driver) recall(c *connection, identity string) {
 		c.memory = known.(memory)
 	}
 	if c.refused != [sha256.Size]byte{} && c.refused != c.digest() {
-		c.memory = memory{system: c.system}
+		c.memory = memory{system: c.system, dropsReused: c.dropsReused}
 	}
 }
 
 // remember keeps the scheme that has worked. After a refusal the next call uses the other one, because somebody may have
 // switched this one off.
 func (d Driver) remember(c *connection, identity string) {
-	next := memory{system: c.system, scheme: basicOnly}
+	next := memory{system: c.system, scheme: basicOnly, dropsReused: c.dropsReused}
 	switch {
 	case d.memories == nil:
 		return
@@ -56,7 +58,10 @@ func (d Driver) remember(c *connection, identity string) {
 		if c.scheme != sessionOnly {
 			next.scheme = sessionOnly
 		}
-	case !c.accepted || c.refusal != nil:
+	case c.accepted && c.refusal == nil:
+	case c.dropsReused:
+		next.scheme = basicThenSession // the login may have failed for that
+	default:
 		return
 	}
 	d.keep(memoryKey{c.address, identity}, next)

@@ -3,7 +3,7 @@
 
 // Package redfish switches hosts off and on through a management controller that speaks Redfish over HTTPS.
 //
-// Every call uses one connection of its own, without a proxy. A command that the device may have carried out is never
+// Every call connects by itself, without a proxy. A command that the device may have carried out is never
 // repeated, and no redirect leads to another host or port.
 package redfish
 
@@ -81,7 +81,7 @@ func (d Driver) Release(ctx context.Context, t fencing.Target) (fencing.Receipt,
 // maxReadAfter limits the reading after an Off command.
 const maxReadAfter = 2 * time.Second
 
-// command sends a power command, after permit has agreed to the identity that was read over the same connection.
+// command sends a power command, after permit has agreed to the identity that the same call has read.
 func (d Driver) command(ctx context.Context, t fencing.Target, kind resetType, permit func(identity string) error) (fencing.Receipt, error) {
 	began := time.Now()
 	receipt := fencing.Receipt{Before: fencing.PowerUnreadable}
