@@ -94,6 +94,17 @@ func withStork(args ...string) func(*apptest.Cluster) {
 	}
 }
 
+func onMayastor(attributes map[string]string) func(*apptest.Cluster) {
+	return func(s *apptest.Cluster) {
+		s.UseDriver("io.openebs.csi-mayastor")
+		s.Volume.Spec.CSI.VolumeAttributes = attributes
+	}
+}
+
+func withNodeLabel(key, value string) func(*apptest.Cluster) {
+	return func(s *apptest.Cluster) { metav1.SetMetaDataLabel(&s.Hosts[0].ObjectMeta, key, value) }
+}
+
 func withPodLabel(key, value string) func(*apptest.Cluster) {
 	return func(s *apptest.Cluster) { s.Pod.Labels[key] = value }
 }
@@ -137,11 +148,10 @@ func TestStorageFindings(t *testing.T) {
 		"an attachment that a driver has made":  {attachedWith("external-attacher/truenas-iscsi"), "", ""},
 		"an attachment that no driver has made": {attachedWith(), v1alpha1.ReasonVolumeNotAttached, "driver truenas-iscsi enforces nothing"},
 
-		"Longhorn with one replica": {withReplicas("1"), v1alpha1.ReasonVolumeOnOneHost, "one replica"},
-		"Mayastor with one replica": {func(s *apptest.Cluster) {
-			s.UseDriver("io.openebs.csi-mayastor")
-			s.Volume.Spec.CSI.VolumeAttributes = map[string]string{"repl": "1"}
-		}, v1alpha1.ReasonVolumeOnOneHost, "Mayastor"},
+		"Longhorn with one replica":  {withReplicas("1"), v1alpha1.ReasonVolumeOnOneHost, "one replica"},
+		"Mayastor with one replica":  {onMayastor(map[string]string{"repl": "1"}), v1alpha1.ReasonVolumeOnOneHost, "Mayastor"},
+		"Mayastor with its default":  {onMayastor(nil), v1alpha1.ReasonVolumeOnOneHost, "Mayastor"},
+		"Mayastor with two replicas": {onMayastor(map[string]string{"repl": "2"}), v1alpha1.ReasonVolumeNotAttached, "enforces nothing"},
 		"a stick": {func(s *apptest.Cluster) {
 			stick := corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/dev/serial/by-id/usb-zigbee"}}
 			s.Pod.Spec.Volumes = append(s.Pod.Spec.Volumes, corev1.Volume{Name: "stick", VolumeSource: stick})
