@@ -76,11 +76,11 @@ bindings:
   witnessSCC: false
   # The people who may finish an incident, as the subjects of a binding, such as {kind: Group, name: on-call}.
   onCall: []
-  # Who may read the metrics, such as {kind: ServiceAccount, namespace: monitoring, name: prometheus-k8s}.
+  # Who may read the metrics without the ServiceMonitor's token, such as {kind: ServiceAccount, namespace: monitoring, name: prometheus-k8s}.
   metricsReaders: []
 
 prometheus:
-  # Adds a ServiceMonitor and alerts. It needs the Prometheus operator.
+  # Adds a ServiceMonitor with its token, and alerts. It needs the Prometheus operator.
   enabled: false
   # The labels by which your Prometheus selects ServiceMonitors and rules, such as release: prometheus.
   labels: {}

@@ -6,7 +6,7 @@ package prometheus
 
 import "embed"
 
-// Manifests has service.yaml, service_monitor.yaml and alerts.yaml.
+// Manifests has one object in each file.
 //
-//go:embed service.yaml service_monitor.yaml alerts.yaml
+//go:embed scraper_*.yaml service.yaml service_monitor.yaml alerts.yaml
 var Manifests embed.FS

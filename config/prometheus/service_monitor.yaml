@@ -11,8 +11,8 @@ spec:
   endpoints:
   - port: metrics
     scheme: https
-    # Prometheus shows its own token, and needs the ClusterRole holdfast-metrics-reader.
-    bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token
+    authorization:
+      credentials: {name: holdfast-scraper, key: token}
     # The managers sign their certificates themselves, unless they are given others.
     tlsConfig: {insecureSkipVerify: true}
     # The label namespace is that of the guarded app, not that of the manager.

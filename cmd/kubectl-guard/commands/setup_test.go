@@ -380,6 +380,22 @@ func TestSetupKeepsTheLabelsThatPrometheusSelects(t *testing.T) {
 	}
 }
 
+func TestSetupGivesTheMonitorATokenAndNeverPrintsIt(t *testing.T) {
+	s := newSite(t, "", "")
+	s.add("Prometheus monitoring/main", "spec: {ruleSelector: {}, serviceMonitorSelector: {}}")
+	s.grant("monitoring", "default", ofPrometheus)
+	s.sync("")
+	for _, key := range []string{"ServiceMonitor monitoring/holdfast-manager", "ServiceAccount monitoring/holdfast-scraper", "Secret monitoring/holdfast-scraper"} {
+		if s.stored[key] == nil {
+			t.Fatalf("the file lacks the %s:\n%s", key, s.out)
+		}
+	}
+	s.stored["Secret monitoring/holdfast-scraper"].Object["data"] = fields{"token": "c3dvcmRmaXNo"}
+	delete(s.stored, "Prometheus monitoring/main")
+	s.sync("")
+	s.says("kubernetes.io/service-account-token", "no: c3dvcmRmaXNo", "no: Apply this file")
+}
+
 func TestSetupTakesOnlyChangedBMCsToAnswer(t *testing.T) {
 	s := newSite(t, "", "")
 	s.sync(s.file(threeBMCs))

@@ -197,6 +197,7 @@ func (d *drawn) changeByHand() {
 	}
 	spec, _ := o.Object["spec"].(fields)
 	switch kind := o.GetKind(); {
+	case kind == "Secret": // only Kubernetes writes the scraper's token
 	case d.IntN(6) == 0:
 		o.SetLabels(map[string]string{"team": "ops"})
 	case kind == "GuardConfig":
@@ -206,6 +207,8 @@ func (d *drawn) changeByHand() {
 		d.changeProfile(o, spec)
 	case strings.HasSuffix(kind, "Binding"):
 		o.Object["subjects"] = []any{fields{"kind": "Group", "name": "theirs"}}
+	case kind == "ServiceAccount":
+		o.Object["imagePullSecrets"] = []any{fields{"name": "theirs"}}
 	case kind == "Role":
 		o.Object["rules"] = []any{}
 	default:
@@ -252,7 +255,7 @@ func (d *drawn) changeProfile(o *object, spec fields) {
 func (d *drawn) changeByItself() {
 	for _, key := range slices.Sorted(maps.Keys(d.stored)) {
 		passing := []string{"Lease", "Pod", "Prometheus", "BareMetalHost", "CSIAddonsNode", "StorageClass", "ServiceAccount"}
-		if slices.Contains(passing, d.stored[key].GetKind()) && d.IntN(4) == 0 {
+		if slices.Contains(passing, d.stored[key].GetKind()) && !slices.Contains(d.applied, key) && d.IntN(4) == 0 {
 			delete(d.stored, key)
 		}
 	}

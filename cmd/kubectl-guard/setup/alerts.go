@@ -22,6 +22,9 @@ import (
 
 const monitoringV1 = "monitoring.coreos.com/v1"
 
+// scraperName is that of the account with which Prometheus reads the metrics, and of its Secret.
+const scraperName = "holdfast-scraper"
+
 // planAlerts has a Prometheus of the Prometheus operator scrape the managers, and gives it the alerts.
 func (p *planner) planAlerts() {
 	server := p.findPrometheus()
@@ -35,22 +38,46 @@ func (p *planner) planAlerts() {
 		return
 	}
 	p.found("The Prometheus operator runs %s/%s.", server.GetNamespace(), server.GetName())
-	p.want("Prometheus finds the managers by this Service.", p.manifest("service.yaml"))
+	p.want("Prometheus finds the managers by this Service.", p.manifest("service.yaml", p.Namespace))
 
-	monitor := p.selectedBy(server, "serviceMonitor", p.manifest("service_monitor.yaml"))
+	monitor := p.selectedBy(server, "serviceMonitor", p.manifest("service_monitor.yaml", p.Namespace))
 	if monitor.GetNamespace() != p.Namespace {
 		set(monitor, []string{p.Namespace}, "spec", "namespaceSelector", "matchNames")
 	}
 	p.want("Prometheus scrapes the managers.", monitor)
-	p.planRules(p.selectedBy(server, "rule", p.manifest("alerts.yaml")))
+	p.planRules(p.selectedBy(server, "rule", p.manifest("alerts.yaml", p.Namespace)))
 
 	scraper, read := account(server.GetNamespace(), accountOf(server)), []string{"get", "list", "watch"}
-	p.bind("Prometheus may read the metrics.", metricsRole, "", scraper)
 	p.want("This role allows finding the managers.", newObject(rbacV1, "Role", p.Namespace, discoveryRole, fields{"rules": []fields{
 		{"apiGroups": []string{""}, "resources": []string{"services", "endpoints", "pods"}, "verbs": read},
 		{"apiGroups": []string{"discovery.k8s.io"}, "resources": []string{"endpointslices"}, "verbs": read},
 	}}))
 	p.want("Prometheus may find the managers.", newBinding(discoveryRole, p.Namespace, fields{"kind": "Role", "name": discoveryRole}, scraper))
+}
+
+// planScraper adds the token that the file's ServiceMonitor names, which has to be in the monitor's namespace.
+func (p *planner) planScraper() {
+	i := slices.IndexFunc(p.Objects, p.hasScraper)
+	if i < 0 {
+		return
+	}
+	namespace := p.Objects[i].GetNamespace()
+	p.want("Prometheus scrapes the managers as this account.", p.manifest("scraper_account.yaml", namespace))
+	p.want("That account may read the metrics.", p.manifest("scraper_binding.yaml", namespace))
+	// want would copy the stored token into the file.
+	p.Objects = append(p.Objects, Object{
+		Unstructured: p.manifest("scraper_token.yaml", namespace),
+		Why:          "Kubernetes writes that account's token into this Secret.",
+		InPlace:      p.get("v1", "Secret", namespace, scraperName) != nil,
+	})
+}
+
+// hasScraper reports whether an object is a ServiceMonitor that names the token, or for which an earlier file had one.
+func (p *planner) hasScraper(o Object) bool {
+	if o.GetKind() != "ServiceMonitor" {
+		return false
+	}
+	return strings.Contains(asJSON(o.Object["spec"]), scraperName) || p.get("v1", "ServiceAccount", o.GetNamespace(), scraperName) != nil
 }
 
 func (p *planner) planRules(rules *unstructured.Unstructured) {
@@ -74,8 +101,8 @@ func accountOf(server *unstructured.Unstructured) string {
 // findPrometheus returns the one that may read Holdfast's metrics, or else the first that may watch the whole cluster. A tenant's
 // may do neither. OpenShift's own take no monitor or rule of this form. It is nil if there is none.
 //
-// Red Hat supports no further monitors in openshift-monitoring, and the Prometheus for user workloads refuses
-// bearerTokenFile and replaces the label namespace, by which the alerts name an app.
+// Red Hat supports no further monitors in openshift-monitoring, and the Prometheus for user workloads replaces the
+// label namespace, by which the alerts name an app.
 func (p *planner) findPrometheus() *unstructured.Unstructured {
 	servers, _ := p.list(monitoringV1, "Prometheus")
 	servers = slices.DeleteFunc(servers, func(s unstructured.Unstructured) bool {
@@ -99,12 +126,12 @@ func (p *planner) findPrometheus() *unstructured.Unstructured {
 	return nil
 }
 
-// manifest returns an object of config/prometheus, in Holdfast's namespace.
-func (p *planner) manifest(file string) *unstructured.Unstructured {
+// manifest returns an object of config/prometheus, for a namespace.
+func (p *planner) manifest(file, namespace string) *unstructured.Unstructured {
 	var content fields
 	text, err := prometheus.Manifests.ReadFile(file)
 	if err == nil {
-		err = yaml.Unmarshal([]byte(strings.ReplaceAll(string(text), admission.DefaultNamespace, p.Namespace)), &content)
+		err = yaml.Unmarshal([]byte(strings.ReplaceAll(string(text), admission.DefaultNamespace, namespace)), &content)
 	}
 	p.failure = cmp.Or(p.failure, err)
 	return &unstructured.Unstructured{Object: content}

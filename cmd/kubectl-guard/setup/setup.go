@@ -130,6 +130,7 @@ func Make(ctx context.Context, from client.Reader, nodes []corev1.Node, o Option
 	p.planApps()
 	p.awaitBlocklist()
 	p.keepEarlierObjects()
+	p.planScraper()
 	p.writeConfig()
 	p.forecast()
 	return p.Plan, p.failure
