@@ -335,10 +335,10 @@ const (
 	// docs/guides/longhorn.md#what-to-watch-out-for.
 	ReasonStoragePodsPinned = "StoragePodsPinned"
 
-	// As a finding: The storage has a failover of its own, which Holdfast would refuse although it could not move the pods
-	// of a node that dies together with its BMC or hypervisor. Or an annotation turns Piraeus' failover off.
+	// As a finding: The storage or the platform has a failover of its own, which Holdfast would refuse although it could
+	// not move the pods of a node that dies together with its BMC or hypervisor. Or an annotation turns Piraeus' failover off.
 	//
-	// Remedy: Take the step that `status.ifHostGoesDark` names, or leave the failover to the storage with the mode
+	// Remedy: Take the step that `status.ifHostGoesDark` names, or leave the failover to that tool with the mode
 	// `Observe`. Remove the annotation `drbd.linbit.com/ignore-fail-over`. See
 	// docs/guides/storage.md#storage-with-a-failover-of-its-own.
 	ReasonStorageFailoverRefused = "StorageFailoverRefused"

@@ -178,6 +178,8 @@ func TestStorageFindings(t *testing.T) {
 		"Portworx without Stork":    {func(s *apptest.Cluster) { s.UseDriver("pxd.portworx.com") }, "", ""},
 		"Dell's podmon":             {withPodLabel("podmon.dellemc.com/driver", "csi-powerstore"), refused, "status.ifHostGoesDark"},
 		"HPE's monitor":             {withPodLabel("monitored-by", "hpe-csi"), refused, "HPE's Pod Monitor"},
+		"Harvester":                 {withNodeLabel("harvesterhci.io/managed", "true"), refused, "guarded or not"},
+		"Deckhouse":                 {withNodeLabel("node-manager.deckhouse.io/fencing-enabled", ""), refused, "Deckhouse's fencing controller"},
 		"another monitor":           {withPodLabel("monitored-by", "prometheus"), "", ""},
 
 		"Piraeus with only a BMC":           {onPiraeus, refused, "Piraeus' HA controller"},

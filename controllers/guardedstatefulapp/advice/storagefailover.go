@@ -46,9 +46,20 @@ var storageFailovers = []struct {
 	{"HPE's Pod Monitor moves the pods of a lost node", func(_ *Adviser, _ context.Context, p storageUser) bool {
 		return p.Labels["monitored-by"] == "hpe-csi"
 	}},
+	{"Harvester moves all pods of a lost node, guarded or not, by a taint", onNodeWithLabel("harvesterhci.io/managed")},
+	{"Deckhouse's fencing controller moves the pods of a lost node", onNodeWithLabel("node-manager.deckhouse.io/fencing-enabled")},
 }
 
-// failoverFindings names the failovers of a pod's storage that Holdfast refuses without having one of its own for a dark host.
+// onNodeWithLabel recognises a platform by a label of its Nodes.
+func onNodeWithLabel(key string) func(*Adviser, context.Context, storageUser) bool {
+	return func(a *Adviser, ctx context.Context, p storageUser) bool {
+		var node corev1.Node
+		err := a.Cache.Get(ctx, client.ObjectKey{Name: p.Spec.NodeName}, &node, client.UnsafeDisableDeepCopy)
+		return err == nil && metav1.HasLabel(node.ObjectMeta, key)
+	}
+}
+
+// failoverFindings names the failovers of a pod's storage or platform that Holdfast refuses without having one of its own for a dark host.
 func (a *Adviser) failoverFindings(ctx context.Context, s *subject, p storageUser) (out []v1alpha1.Finding) {
 	if s.forecasts[p.UID].IfDark.Outcome != forecast.StaysHeld {
 		return nil
@@ -57,7 +68,7 @@ func (a *Adviser) failoverFindings(ctx context.Context, s *subject, p storageUse
 		if tool.moves(a, ctx, p) {
 			out = append(out, finding(v1alpha1.ReasonStorageFailoverRefused, "",
 				"%s, and Holdfast refuses that in every mode but Observe, although it could not move them if their node died together with its BMC "+
-					"or hypervisor: take the step that status.ifHostGoesDark names, or leave the failover to the storage with spec.mode Observe", tool.does))
+					"or hypervisor: take the step that status.ifHostGoesDark names, or leave the failover to that tool with spec.mode Observe", tool.does))
 		}
 	}
 	return out
