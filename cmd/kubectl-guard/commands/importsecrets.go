@@ -74,6 +74,9 @@ func copySecret(ctx context.Context, c *cluster.Cluster, s medik8s.Secret, to st
 	data, err := s.Data(func(name string) (map[string][]byte, error) {
 		from := &corev1.Secret{}
 		err := c.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: name}, from)
+		if name == medik8s.DefaultSharedSecret {
+			err = client.IgnoreNotFound(err)
+		}
 		if apierrors.IsNotFound(err) {
 			return nil, cluster.Problemf(cluster.CodeNotFound, "namespace %s has no Secret %s, which the template names: create it, or correct the template", c.Namespace, name)
 		}

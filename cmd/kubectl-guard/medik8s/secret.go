@@ -12,6 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing/agents"
 )
 
+// DefaultSharedSecret is what FAR writes into a template that names no shared Secret. FAR does not require it to exist.
+const DefaultSharedSecret = "fence-agents-credentials-shared" //nolint:gosec // a name
+
 // Secret is one that a profile needs.
 type Secret struct {
 	Name string
