@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -39,6 +40,11 @@ Nothing is changed, and no Secret is read. What the profile cannot have is said 
 			if err != nil {
 				return err
 			}
+			var nodes corev1.NodeList
+			if err := c.List(cmd.Context(), &nodes); err != nil {
+				return fmt.Errorf("cannot list the Nodes, whose labels the profile has to select: %w", err)
+			}
+			imported.SelectAmong(nodes.Items)
 			for _, sentence := range imported.Missing {
 				_, _ = fmt.Fprintln(sh.ErrOut, show.Escape(sentence))
 			}

@@ -15,12 +15,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/medik8s"
 )
 
 // newTemplateBench has a template of medik8s whose BMCs have a Secret each.
@@ -109,4 +111,28 @@ func TestImportSecretsWithoutSource(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.expect(cluster.CodeNotFound, "import-secrets -n medik8s reboot --yes", "namespace medik8s has no Secret bmc-node-1")
+}
+
+func TestImportTemplateSelectsNodesByTheirLabels(t *testing.T) {
+	b := newTemplateBench(t)
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1", Labels: map[string]string{corev1.LabelHostname: "first"}}}
+	if err := b.client.Create(t.Context(), node); err != nil {
+		t.Fatal(err)
+	}
+	b.expect(0, "import-template -n medik8s reboot", "nodeName: node-1", "- first\n", "the cluster has no Node node-2")
+}
+
+func TestImportSecretsWithoutTheDefaultSharedSecret(t *testing.T) {
+	for name, code := range map[string]int{medik8s.DefaultSharedSecret: 0, "chosen": cluster.CodeNotFound} {
+		b := newTemplateBench(t)
+		template := &unstructured.Unstructured{}
+		template.SetGroupVersionKind(medik8s.TemplateKind)
+		template.SetNamespace("medik8s")
+		template.SetName("reboot")
+		shared := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"template":{"spec":{"sharedSecretName":"`+name+`"}}}}`))
+		if err := b.client.Patch(t.Context(), template, shared); err != nil {
+			t.Fatal(err)
+		}
+		b.expect(code, "import-secrets -n medik8s reboot --yes")
+	}
 }
