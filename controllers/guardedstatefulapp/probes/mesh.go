@@ -22,9 +22,11 @@ import (
 var meshProxies = map[string]string{
 	"istio-proxy":      "traffic.sidecar.istio.io/excludeInboundPorts",
 	"linkerd-proxy":    "config.linkerd.io/skip-inbound-ports",
-	"kuma-sidecar":     "traffic.kuma.io/exclude-inbound-ports",
+	kumaProxy:          "traffic.kuma.io/exclude-inbound-ports",
 	"consul-dataplane": "consul.hashicorp.com/transparent-proxy-exclude-inbound-ports",
 }
+
+const kumaProxy = "kuma-sidecar"
 
 // ambientProxy is that of Istio's ambient mode. It is no container of the pod, but listens in the pod's network.
 const ambientProxy = "ztunnel"
@@ -84,12 +86,15 @@ func beginsWithTLS(probe v1alpha1.Probe) bool {
 	return database != nil && database.TLS && probe.PostgreSQL == nil && probe.MySQL == nil
 }
 
-// rewrittenConnection reports whether a probe asks the page at which Istio's agent carries out a tcpSocket probe of the pod.
+// rewrittenConnection reports whether a probe asks the page at which Istio's agent or Kuma's sidecar carries out a tcpSocket probe of the pod.
 func rewrittenConnection(p *corev1.Pod, probe v1alpha1.Probe) bool {
 	if probe.HTTPGet == nil {
 		return false
 	}
 	for _, c := range slices.Concat(podfacts.Sidecars(p.Spec), p.Spec.Containers) {
+		if c.Name == kumaProxy && strings.HasPrefix(probe.HTTPGet.Path, "/tcp/") {
+			return true
+		}
 		for _, variable := range c.Env {
 			var originals map[string]corev1.ProbeHandler // by path
 			if variable.Name == podfacts.IstioProbes && json.Unmarshal([]byte(variable.Value), &originals) == nil {

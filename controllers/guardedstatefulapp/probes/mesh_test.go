@@ -50,3 +50,18 @@ func TestRewrittenProbeIsTheProxysOnlyIfItWasAConnection(t *testing.T) {
 		}
 	}
 }
+
+// Kuma names the kind of the original probe in the path.
+func TestKumasProbeIsTheProxysOnlyIfItWasAConnection(t *testing.T) {
+	for path, want := range map[string]observation.Proxied{"/tcp/5432": observation.ProxiedWholly, "/8080/healthz": 0} {
+		rewritten := corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromInt32(9001)}}
+		pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{
+			{Name: "db", ReadinessProbe: &corev1.Probe{ProbeHandler: rewritten}},
+			{Name: "kuma-sidecar"},
+		}}}
+		derived := deriveProbe(pod, func() []*corev1.Service { return nil }).Probe
+		if got := proxied(pod, []v1alpha1.Probe{derived})[derived.Name]; got != want {
+			t.Errorf("%s: got %v, want %v", path, got, want)
+		}
+	}
+}
