@@ -65,7 +65,7 @@ func (c *connection) describe(ctx context.Context) (instance, error) {
 			} `xml:"item"`
 		} `xml:"reservationSet"`
 	}
-	if err := c.call(ctx, action, url.Values{}, &answer); err != nil {
+	if err := c.call(ctx, action, url.Values{"InstanceId.1": {c.id}}, &answer); err != nil {
 		return instance{}, c.classify(action, err, fencing.ErrUnreachable)
 	}
 	switch all := answer.Reservations; {
@@ -76,6 +76,7 @@ func (c *connection) describe(ctx context.Context) (instance, error) {
 	default:
 		out := all.Items[0].Instances[0]
 		out.ID, out.owner = foreign.ID(out.ID, foreign.MaxID), foreign.ID(all.Items[0].Owner, foreign.MaxID)
+		out.Type = foreign.ID(out.Type, foreign.MaxID)
 		out.words, c.operator = c.quote(out.State), operator{out.Operator.Managed, c.quote(out.Operator.Principal)}
 		return out.instance, nil
 	}
@@ -86,6 +87,7 @@ func (c *connection) command(ctx context.Context, action string, parameters url.
 	if err := context.Cause(ctx); err != nil {
 		return fmt.Errorf("%w: %w", fencing.ErrUnreachable, err)
 	}
+	parameters.Set("InstanceId.1", c.id)
 	if err := c.call(ctx, action, parameters, &struct{}{}); err != nil {
 		return c.classify(action, err, fencing.ErrUnclear)
 	}
@@ -140,7 +142,6 @@ func (c *connection) notFound() error {
 func (c *connection) call(ctx context.Context, action string, parameters url.Values, out any) error {
 	parameters.Set("Action", action)
 	parameters.Set("Version", apiVersion)
-	parameters.Set("InstanceId.1", c.id)
 	form := parameters.Encode()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+c.endpoint+"/", strings.NewReader(form))
 	if err != nil {

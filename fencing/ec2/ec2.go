@@ -37,7 +37,10 @@ const (
 )
 
 // Driver implements fencing.Driver, fencing.Platform, fencing.RightsChecker, fencing.Destroyer, fencing.Eraser and fencing.Rebooter.
-type Driver struct{ pod podIdentity }
+type Driver struct {
+	pod   podIdentity
+	disks knownDisks
+}
 
 // New returns the driver. It loads no credentials before its first call.
 func New() *Driver { return &Driver{} }
@@ -57,12 +60,13 @@ func (*Driver) Machine(t fencing.Target) (string, error) {
 // Destroys implements fencing.Destroyer.
 func (*Driver) Destroys(t fencing.Target) bool { return t.Options[OptionAction] == ActionTerminate }
 
-// Erases implements fencing.Eraser. DescribeInstances does not say whether an instance has an instance store.
+// Erases implements fencing.Eraser. An instance is taken to have an instance store until a reading has found that it has none.
 func (d *Driver) Erases(t fencing.Target) string {
 	if d.Destroys(t) {
-		return "the instance store and the root volume"
+		return erasesAll
 	}
-	return "the instance store"
+	id, _ := d.Machine(t) // nothing is known of an instance without an ID
+	return d.disks.of(id).erasedByStop()
 }
 
 // Reboot implements fencing.Rebooter. EC2 resets an instance that has not shut down after some minutes.
@@ -80,6 +84,7 @@ func (d *Driver) Observe(ctx context.Context, t fencing.Target) (fencing.Reading
 	began, out := time.Now(), fencing.Reading{Power: fencing.PowerUnreadable}
 	err := d.withInstance(ctx, t, func(c *connection, i instance) error {
 		out = i.reading(c.place)
+		d.disks.learn(ctx, c, i)
 		return nil
 	})
 	out.Took = time.Since(began)

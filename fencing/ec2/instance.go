@@ -25,6 +25,7 @@ const adviceTerminate = "set option " + OptionAction + " to " + ActionTerminate
 // instance has the fields of DescribeInstances that the driver reads.
 type instance struct {
 	ID          string   `xml:"instanceId"`
+	Type        string   `xml:"instanceType"`
 	State       string   `xml:"instanceState>name"`
 	StateReason string   `xml:"stateReason>code"`
 	Hibernation bool     `xml:"hibernationOptions>configured"`

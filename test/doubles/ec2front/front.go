@@ -87,7 +87,7 @@ func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		Refuse(w, http.StatusUnauthorized, "AuthFailure", "the signature of "+AccessKeyID+" is not valid")
 	case form.Get("Action") == "DescribeInstances":
 		f.describe(w, form, i)
-	case form.Get("DryRun") == "true":
+	case form.Get("DryRun") == "true", form.Get("Action") == "DescribeInstanceTypes":
 		relay(w, f.Ask(form))
 	case form.Get("Action") == "AttachVolume":
 		f.attachVolume(w, form)
