@@ -320,7 +320,7 @@ test-long: bin/gotestsum ### Run the tests of make test with all their random ca
 	@$(untagged) $(TESTFLAGS) $(all_packages)
 
 .PHONY: test-seeds
-test-seeds: ### Run the random tests of the model and the engine with three drawn seeds, or with those in SEEDS (30 minutes).
+test-seeds: ### Run the random tests of the model and the engine with three drawn seeds, or with those in SEEDS (30 minutes for each).
 	@hack/seeds $(or $(SEEDS_RECORD),out/seeds.txt) $(SEEDS)
 
 .PHONY: test-servers
