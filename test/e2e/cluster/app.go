@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"text/template"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/test/lab"
 )
 
@@ -229,10 +231,10 @@ func (a *App) AwaitPod(ctx context.Context, what string, reached func(*corev1.Po
 	})
 }
 
-// AwaitGuard waits until the condition is true for the app's GuardedStatefulApp.
+// AwaitGuard waits until the condition is true for the app's GuardedStatefulApp, which may be that of a rule.
 func (a *App) AwaitGuard(ctx context.Context, what string, reached func(*v1alpha1.GuardedStatefulApp) bool) (*v1alpha1.GuardedStatefulApp, error) {
 	return awaitObject(ctx, a.cluster, &v1alpha1.GuardedStatefulAppList{}, what, func(g *v1alpha1.GuardedStatefulApp) bool {
-		return g.Namespace == Namespace && g.Name == a.Name && reached(g)
+		return g.Namespace == Namespace && strings.TrimSuffix(g.Name, guardedapp.RuleSuffix) == a.Name && reached(g)
 	})
 }
 

@@ -181,8 +181,11 @@ func (s *site) checkAgents(image string) {
 }
 
 // checkGoingBack checks that the manager of the last release continues an open incident, and keeps and proves the policies of
-// this checkout.
+// this checkout. The app is one that a rule has created.
 func (s *site) checkGoingBack(i installer) {
+	s.manual("docs/workloads/rules.md", "kubectl patch guardconfig")
+	s.shell("kubectl -n shop delete gsa ledger")
+	s.eventually("kubectl -n shop wait gsa ledger.auto --for condition=Protected --timeout 0")
 	host, pod := s.holdLedger()
 	i.goBack()
 	// With no manager in between, the next proof cannot be that of a newer one.
