@@ -17,7 +17,7 @@
   events:
   - reason: IncidentOpened
     type: Warning
-    meaning: A node with guarded pods or volumes is in trouble, and Holdfast has created a HostIncident for it.
+    meaning: A node with guarded pods or volumes is in trouble, and Holdfast has created a HostIncident for it. From a node's third incident on, one that begins within ten minutes of the last gets only this Event, until it needs a command or has lasted for two minutes.
   - reason: Suspected
     type: Normal
     meaning: Something is wrong with the node, and its guarded pods are held.

@@ -17,7 +17,8 @@ import (
 )
 
 var downSeconds = describe("app_down_seconds_total",
-	"A counter, on the leader, of the seconds in which fewer of the app's pods served than usual, also on a healthy node.", "namespace", "app")
+	"A counter, on the leader, of the seconds in which fewer of the app's pods served than usual, also on a healthy node. "+
+		"A member that stays down on a healthy node counts for five minutes, unless no other serves. Time without a leader is not counted.", "namespace", "app")
 
 // downtimes has what this process has counted for each app.
 type downtimes struct {
