@@ -23,8 +23,11 @@ import (
 
 // state is one profile with the hosts that it selects.
 type state struct {
+	// profile is never changed, because the checks of slow devices still read it while a status is written.
 	profile v1alpha1.FencingProfile
-	nodes   []corev1.Node
+	// reported is the copy whose status is written.
+	reported *v1alpha1.FencingProfile
+	nodes    []corev1.Node
 	// otherProfiles names, by Node, another profile that selects it too.
 	otherProfiles map[string]string
 	// previous has, by Node, what the status said about its methods.
@@ -81,6 +84,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	if err := r.Client.Get(ctx, req.NamespacedName, &s.profile); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
+	s.reported = s.profile.DeepCopy()
 	for _, h := range slices.Concat(s.profile.Status.Readiness, s.profile.Status.OtherMethods) {
 		s.previous[h.NodeName] = append(s.previous[h.NodeName], h)
 	}

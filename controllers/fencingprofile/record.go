@@ -23,17 +23,17 @@ import (
 
 // record writes the status, and an event if hosts have stopped answering or cannot be fenced any more.
 func (r *Reconciler) record(ctx context.Context, s *state) error {
-	st := &s.profile.Status
+	st := &s.reported.Status
 	wasBroken := isBroken(st)
-	st.ObservedGeneration = s.profile.Generation
+	st.ObservedGeneration = s.reported.Generation
 	st.Hosts, st.Unready = int32(len(s.readiness)), int32(s.unready()) //nolint:gosec // at most 5000 hosts
 	st.Ready = st.Hosts - st.Unready
 	st.Contradicted = s.allContradicted()
 	var whole bool
-	st.Readiness, st.OtherMethods, whole = fit(s.readiness, s.otherMethods, fenceprofile.RoomForReadiness(&s.profile))
+	st.Readiness, st.OtherMethods, whole = fit(s.readiness, s.otherMethods, fenceprofile.RoomForReadiness(s.reported))
 	now := metav1.Time{Time: r.Clock.Now()}
 	set := func(kind string, yes bool, reasons [2]string, message string) {
-		c := metav1.Condition{Type: kind, Status: metav1.ConditionFalse, Reason: reasons[1], Message: message, ObservedGeneration: s.profile.Generation, LastTransitionTime: now}
+		c := metav1.Condition{Type: kind, Status: metav1.ConditionFalse, Reason: reasons[1], Message: message, ObservedGeneration: s.reported.Generation, LastTransitionTime: now}
 		if yes {
 			c.Status, c.Reason = metav1.ConditionTrue, reasons[0]
 		}
@@ -43,7 +43,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	if !whole {
 		message += ". The status is shortened, because the profile is too large for one object: split the profile"
 	}
-	for _, excess := range admission.Excesses(&s.profile) {
+	for _, excess := range admission.Excesses(s.reported) {
 		message += ". " + excess
 	}
 	well := st.Hosts > 0 && st.Unready == 0
@@ -52,10 +52,10 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	set(v1alpha1.ConditionReady, well, [2]string{v1alpha1.ReasonAllWell, v1alpha1.ReasonNotAllWell}, message)
 	warning := r.setObservable(s, set)
 	announced := r.shutdownsCondition(s)
-	announced.ObservedGeneration, announced.LastTransitionTime = s.profile.Generation, now
+	announced.ObservedGeneration, announced.LastTransitionTime = s.reported.Generation, now
 	report.SetCondition(&st.Conditions, announced)
-	s.profile.ManagedFields = nil // the API server keeps its own, and they would double the request
-	if err := r.Client.Status().Update(ctx, &s.profile, client.FieldOwner("holdfast-readiness")); err != nil {
+	s.reported.ManagedFields = nil // the API server keeps its own, and they would double the request
+	if err := r.Client.Status().Update(ctx, s.reported, client.FieldOwner("holdfast-readiness")); err != nil {
 		return err
 	}
 	if warning != "" {
@@ -78,14 +78,14 @@ func isBroken(st *v1alpha1.FencingProfileStatus) bool {
 
 func (r *Reconciler) warn(s *state, reason, message string) {
 	if r.Events != nil {
-		r.Events.Eventf(&s.profile, nil, corev1.EventTypeWarning, reason, reason, "%s", message)
+		r.Events.Eventf(s.reported, nil, corev1.EventTypeWarning, reason, reason, "%s", message)
 	}
 }
 
 // summary says how many hosts are ready, and names the first problem.
 func (s *state) summary() string {
-	st := &s.profile.Status
-	if err := selectors.Check(&s.profile.Spec.NodeSelector); err != nil {
+	st := &s.reported.Status
+	if err := selectors.Check(&s.reported.Spec.NodeSelector); err != nil {
 		return fmt.Sprintf("spec.nodeSelector matches no Node, because it is invalid (%v): correct it", err)
 	}
 	if st.Hosts == 0 {
@@ -130,7 +130,7 @@ func (r *Reconciler) setObservable(s *state, set func(kind string, yes bool, rea
 	if len(unreachable) > 0 {
 		message = r.Prober.UnreachableMessage(unreachable, known)
 	}
-	if before := meta.FindStatusCondition(s.profile.Status.Conditions, v1alpha1.ConditionObservable); len(unreachable) > 0 && (before == nil || before.Status == metav1.ConditionTrue) {
+	if before := meta.FindStatusCondition(s.reported.Status.Conditions, v1alpha1.ConditionObservable); len(unreachable) > 0 && (before == nil || before.Status == metav1.ConditionTrue) {
 		warning = message
 	}
 	set(v1alpha1.ConditionObservable, len(unreachable) == 0, [2]string{v1alpha1.ReasonSourcesHeard, v1alpha1.ReasonPortsUnheard}, message)
