@@ -11,10 +11,13 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
@@ -111,16 +114,17 @@ func (s *site) loseWithinMemoryLimit(t *testing.T, lost []*cluster.Host, pods in
 	t.Helper()
 	began := time.Now()
 	must(t, s.Lose(lost...))
+	held := map[types.UID]bool{}
 	waitUntil(t, "the pods to be held", func() (bool, error) {
-		open := v1alpha1.HostIncidentList{}
-		err := s.Admin.List(t.Context(), &open, notLabelled(t, v1alpha1.LabelOver))
-		held := 0
-		for i := range open.Items {
-			if h := &open.Items[i]; !h.Status.Step.Over() {
-				held += len(h.Status.Pods)
+		var now metav1.PartialObjectMetadataList
+		now.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("PodList"))
+		err := s.Admin.List(t.Context(), &now, client.HasLabels{v1alpha1.LabelHold})
+		for _, p := range now.Items {
+			if p.Namespace != admission.DefaultNamespace { // the canaries are there
+				held[p.UID] = true
 			}
 		}
-		return held >= pods, err
+		return len(held) >= pods, err
 	})
 	t.Logf("the holds took %s", time.Since(began).Round(time.Second))
 	for range 3 { // the incidents are confirmed meanwhile
