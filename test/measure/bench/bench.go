@@ -253,7 +253,7 @@ func (b *bench) prepare(ctx context.Context, a *cluster.App, c figures.Case) (p 
 	if err != nil {
 		return p, nil, err
 	}
-	if err := shiftKubelet(ctx, host, c.Shift); err != nil {
+	if err := b.shiftKubelet(ctx, host, c.Shift); err != nil {
 		return p, nil, err
 	}
 	placed, err := b.cluster.MoveApps(ctx, host.Name(), a)
@@ -275,12 +275,23 @@ func (b *bench) prepare(ctx context.Context, a *cluster.App, c figures.Case) (p 
 	return p, host, b.connect(soon, &p)
 }
 
-// shiftKubelet restarts a kubelet after a wait, which moves its timers against those of all others.
-func shiftKubelet(ctx context.Context, host *lab.Host, by time.Duration) error {
+// shiftKubelet restarts a kubelet after a wait, which moves its timers against those of all others. It returns when the new
+// kubelet has renewed the Lease, because the time of the fault counts from a renewal, and the old kubelet's last has another phase.
+func (b *bench) shiftKubelet(ctx context.Context, host *lab.Host, by time.Duration) error {
 	if err := wait(ctx, by); err != nil {
 		return err
 	}
-	return errors.Join(host.KillKubelet(ctx), host.StartKubelet(ctx))
+	if err := host.KillKubelet(ctx); err != nil {
+		return err
+	}
+	killed := time.Now()
+	if err := host.StartKubelet(ctx); err != nil {
+		return err
+	}
+	_, err := b.cluster.AwaitLease(ctx, host.Name(), "a renewal by the new kubelet", func(l *coordinationv1.Lease) bool {
+		return l.Spec.RenewTime != nil && l.Spec.RenewTime.After(killed)
+	})
+	return err
 }
 
 // interleavingsBefore returns how often the volume had two writers at once in the checks so far.
