@@ -110,8 +110,8 @@ type Cluster struct {
 	ctx                                            context.Context //nolint:containedctx // ends the watches and the client
 	stop                                           context.CancelFunc
 	tasks                                          sync.WaitGroup
-	// refusals are those that CheckPermit has reported.
-	refusals []string
+	// defects are those that CheckDefects has reported.
+	defects []string
 }
 
 // SetUp returns once the ledger's client is served and, with Holdfast, the GuardConfig has PoliciesEffective and the
@@ -245,10 +245,10 @@ func (s *Cluster) Detach() {
 
 // TearDown stops everything and removes the lab with that name. s may be nil.
 func TearDown(ctx context.Context, s *Cluster, name string) error {
-	refusals := s.CheckPermit(ctx)
+	defects := s.CheckDefects(ctx)
 	s.Detach()
 	_, err := lab.Down(ctx, name)
-	return errors.Join(refusals, err)
+	return errors.Join(defects, err)
 }
 
 // lineWriter passes on complete lines.

@@ -31,12 +31,12 @@ type Stage struct {
 }
 
 // NewStage returns the stage of a test that may take this long. A test that sets up its own cluster can pass nil, and
-// set Cluster later. The test fails if the permit has refused something. A test that fails logs Diagnose.
+// set Cluster later. The test fails if the permit has refused something, or a manager has panicked. A test that fails logs Diagnose.
 func NewStage(t *testing.T, c *Cluster, limit time.Duration) *Stage {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	s := &Stage{Cluster: c, T: t, Ctx: ctx, WaitLimit: limit}
 	t.Cleanup(func() {
-		if err := s.CheckPermit(context.Background()); err != nil {
+		if err := s.CheckDefects(context.Background()); err != nil {
 			t.Error(err)
 		}
 		s.DiagnoseFailure()

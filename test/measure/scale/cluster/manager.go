@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -67,6 +68,17 @@ func (c *Cluster) managerLog() string { return filepath.Join(c.dir, "manager.log
 func (c *Cluster) LeasesLost() (int, error) {
 	text, err := os.ReadFile(c.managerLog())
 	return bytes.Count(text, []byte("This process ends at once")), err
+}
+
+// checkPanics returns the first panic of a reconciler. The manager recovers from it, so nothing else would show it.
+func (c *Cluster) checkPanics() error {
+	text, _ := os.ReadFile(c.managerLog()) // no manager may have run
+	for line := range strings.Lines(string(text)) {
+		if strings.Contains(line, "Observed a panic") {
+			return errors.New(line)
+		}
+	}
+	return nil
 }
 
 // managerContainer returns the manager's container in config/manager.

@@ -38,16 +38,22 @@ func ManagerLogs(labDir string) (texts []string, err error) {
 	return texts, nil
 }
 
-// CheckPermit returns an error for each refusal by the permit that it has not returned before. The cluster may be nil.
-func (s *Cluster) CheckPermit(ctx context.Context) error {
+// showsDefect reports whether a line of a manager's log has a refusal by the permit, or a panic. The manager recovers from a
+// reconciler's panic, so a test would pass in spite of it.
+func showsDefect(line string) bool {
+	return strings.Contains(line, evidence.PermitRefuses) || strings.Contains(line, "Observed a panic") || strings.Contains(line, " panic: ")
+}
+
+// CheckDefects returns an error for each defect of a manager that it has not returned before. The cluster may be nil.
+func (s *Cluster) CheckDefects(ctx context.Context) error {
 	if s == nil || s.Lab == nil {
 		return nil
 	}
 	texts, err := ManagerLogs(s.Lab.StateDir())
 	for _, text := range append(texts, s.refusalEvents(ctx)...) {
 		for line := range strings.Lines(text) {
-			if strings.Contains(line, evidence.PermitRefuses) && !slices.Contains(s.refusals, line) {
-				s.refusals = append(s.refusals, line)
+			if showsDefect(line) && !slices.Contains(s.defects, line) {
+				s.defects = append(s.defects, line)
 				err = errors.Join(err, errors.New(line))
 			}
 		}
