@@ -25,6 +25,8 @@ WITNESS_RIGHTS ?= true
 TESTFLAGS ?=
 # make test plays a sample of the random cases. With SHORT= it plays all, as CI does.
 SHORT ?= -short
+# Further targets that make test-cluster makes with the CPU that its labs leave idle.
+BESIDE_LABS ?=
 # What the demo may be told, such as DEMOFLAGS=--keep or DEMOFLAGS='--site hardened'.
 DEMOFLAGS ?=
 # The image of the nodes for make demo-kind and make test-kind, such as KIND_IMAGE=kindest/node:v1.37.0.
@@ -105,7 +107,7 @@ endif
 export CGO_ENABLED = 0
 export GOFLAGS := $(strip $(go_flags) -trimpath -gcflags=all=-dwarf=false)
 # Compiler, linker and API servers collect garbage less often, until a process has 2 GiB.
-roomy = demo-programs lint lint-packaging verify-darwin test-unit test-long test-envtest test-handover test-race mutate
+roomy = demo-programs lint lint-packaging verify-darwin test-unit test-long test-laws test-envtest test-handover test-race mutate
 $(roomy): export GOGC = 400
 $(roomy): export GOMEMLIMIT = 2GiB
 
@@ -306,7 +308,7 @@ test-unit: bin/gotestsum ### Run the tests of make test with a sample of their r
 test-cluster: check-root deps ## Test on real API servers, databases and labs, validate the packaging, and run the race detector (root; 30 minutes).
 	@hack/debian-packages $(debian_servers) $(debian_lab)
 	@# The two lists run side by side, and the last yields the CPU. Tests that need much of it would miss their deadlines there.
-	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers test-envtest test-race -- test-bundle test-storage
+	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers test-envtest test-race -- test-bundle test-storage $(BESIDE_LABS)
 
 .PHONY: qualify
 qualify: check-root ## Run every suite that has not passed for VERSION, or those in SUITES, and record the results (root; over ten hours).
@@ -318,6 +320,10 @@ qualify-%:
 .PHONY: test-long
 test-long: bin/gotestsum ### Run the tests of make test with all their random cases.
 	@$(untagged) $(TESTFLAGS) $(all_packages)
+
+.PHONY: test-laws
+test-laws: bin/gotestsum ### Run the part of test-long that takes longest: the two laws, with all their random cases.
+	@$(untagged) $(TESTFLAGS) ./test/model/laws
 
 .PHONY: test-seeds
 test-seeds: ### Run the random tests of the model and the engine with three drawn seeds, or with those in SEEDS (30 minutes for each).

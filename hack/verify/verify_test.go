@@ -111,7 +111,8 @@ func TestCommandsSelectTests(t *testing.T) {
 }
 
 func TestCIRunsMakeTest(t *testing.T) {
-	if !strings.HasSuffix(read(t, ".ci/run"), "set -eu\ncd \"$(dirname \"$0\")/..\"\nexec hack/qualify ci make --keep-going verify-mutants lint test test-cluster SHORT=\n") {
+	const end = "\nexec hack/qualify ci make --keep-going verify-mutants lint test-cluster test SHORT= BESIDE_LABS=test-laws\n"
+	if !strings.HasSuffix(read(t, ".ci/run"), end) {
 		t.Error(".ci/run does not check the mutants and run the linter, make test with the full laws, and make test-cluster")
 	}
 	for _, command := range []string{"make test SHORT=\n", "make test-cluster\n"} {

@@ -1,10 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package laws
+package verify
 
 import (
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,34 +14,23 @@ import (
 // TestInvariantsNameRealTests checks that every test and mutant that docs/contributing/invariants.md names exists.
 func TestInvariantsNameRealTests(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/contributing/invariants.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := read(t, "docs/contributing/invariants.md")
 	var tests strings.Builder
-	err = filepath.WalkDir("../../..", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		text, err := os.ReadFile(path) //nolint:gosec // a test of this repository
-		tests.Write(text)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
+	for _, file := range trackedFiles(t, "*_test.go") {
+		tests.WriteString(read(t, file))
 	}
-	for _, name := range regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(string(page), -1) {
+	for _, name := range regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(page, -1) {
 		if !strings.Contains(tests.String(), "func "+name[1]+"(") {
 			t.Errorf("docs/contributing/invariants.md names %s, which is no test", name[1])
 		}
 	}
-	for _, line := range strings.Split(string(page), "\n") {
+	for _, line := range strings.Split(page, "\n") {
 		cells := strings.Split(line, "|")
 		if len(cells) < 5 {
 			continue
 		}
 		for _, name := range regexp.MustCompile("`([a-z0-9-]+)`").FindAllStringSubmatch(cells[len(cells)-2], -1) {
-			if _, err := os.Stat("../../mutants/" + name[1] + ".patch"); err != nil {
+			if _, err := os.Stat(filepath.Join(root, "test/mutants", name[1]+".patch")); err != nil {
 				t.Errorf("docs/contributing/invariants.md names the mutant %s, which has no patch", name[1])
 			}
 		}
