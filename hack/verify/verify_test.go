@@ -111,8 +111,12 @@ func TestCommandsSelectTests(t *testing.T) {
 }
 
 func TestCIRunsMakeTest(t *testing.T) {
-	const end = "\nexec hack/qualify ci make --keep-going verify-mutants lint test-cluster test SHORT= BESIDE_LABS=test-laws\n"
-	if !strings.HasSuffix(read(t, ".ci/run"), end) {
+	const want = `set -eu
+cd "$(dirname "$0")/.."
+exec hack/qualify ci make --keep-going verify-mutants lint test-cluster test SHORT= BESIDE_LABS=test-laws
+`
+	comments := regexp.MustCompile(`(?m)^#.*\n`)
+	if comments.ReplaceAllString(read(t, ".ci/run"), "") != want {
 		t.Error(".ci/run does not check the mutants and run the linter, make test with the full laws, and make test-cluster")
 	}
 	for _, command := range []string{"make test SHORT=\n", "make test-cluster\n"} {
