@@ -57,7 +57,8 @@ images = bin/images -platforms '$(PLATFORMS)'
 # The linter vets all code, tests included.
 gotestsum = bin/gotestsum --format standard-quiet --hide-summary skipped -- -vet=off
 # Many tests wait for timers, so more packages run at once than there may be CPUs.
-untagged = $(gotestsum) -p 4 -timeout 40m
+# The timeout is for the laws, which take half an hour with the CPU that labs leave idle.
+untagged = $(gotestsum) -p 4 -timeout 75m
 # The model takes longest, and comes first so that it does not run alone at the end.
 all_packages = ./test/model/... ./...
 # $(call tagged,TAG PATHSPECS,FLAGS) runs the tests that have a build tag. Go's cache does not know the programs that they start.
