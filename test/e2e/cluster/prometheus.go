@@ -19,7 +19,6 @@ import (
 
 	"github.com/prometheus/common/model"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/rand"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -105,7 +104,7 @@ func alertRules() ([]byte, error) {
 }
 
 func (s *Cluster) prometheusConfig(ctx context.Context) ([]byte, error) {
-	token, err := s.readerToken(ctx)
+	token, err := s.scraperToken(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -131,22 +130,19 @@ func (s *Cluster) prometheusConfig(ctx context.Context) ([]byte, error) {
 	})
 }
 
-// readerToken returns the token of a new account that may read metrics.
-func (s *Cluster) readerToken(ctx context.Context) (string, error) {
-	const namespace = HoldfastNamespace
-	name := "prometheus-" + rand.String(5)
-	var out string
-	for _, args := range [][]string{
-		{"create", "serviceaccount", name, "-n", namespace},
-		{"create", "clusterrolebinding", name, "--clusterrole=holdfast-metrics-reader", "--serviceaccount=" + namespace + ":" + name},
-		{"create", "token", name, "-n", namespace},
-	} {
-		var err error
-		if out, err = s.Kubectl(ctx, args...); err != nil {
-			return "", fmt.Errorf("kubectl %s: %w: %s", strings.Join(args, " "), err, out)
+// scraperToken installs the account of config/prometheus, and returns the token that the ServiceMonitor names.
+func (s *Cluster) scraperToken(ctx context.Context) (string, error) {
+	for _, file := range []string{"scraper_account.yaml", "scraper_binding.yaml", "scraper_token.yaml"} {
+		if _, err := s.Kubectl(ctx, "apply", "-f", filepath.Join(s.Lab.Root(), "config/prometheus", file)); err != nil {
+			return "", err
 		}
 	}
-	return strings.TrimSpace(out), nil
+	var secret corev1.Secret
+	err := await.Every(ctx, time.Second, "the scraper's token", func() (bool, error) {
+		err := s.Client.Get(ctx, client.ObjectKey{Namespace: HoldfastNamespace, Name: "holdfast-scraper"}, &secret)
+		return len(secret.Data[corev1.ServiceAccountTokenKey]) > 0, err
+	})
+	return string(secret.Data[corev1.ServiceAccountTokenKey]), err
 }
 
 // programOfPrometheus returns its path.
