@@ -171,7 +171,7 @@ func (f *facts) serving(w evidence.Writer) evidence.Serving {
 	missesProbes := a.FailingFor > 0 && (f.found.Class == verdict.Hung || !f.showsLife())
 	isSilent := f.found.Class == verdict.Silent || missesProbes // its probes may not have failed often enough yet
 	switch {
-	case !w.IsPod() || f.found.Class == verdict.Lost || failed, f.KeptFromClients(w):
+	case !w.IsPod() || f.LostWithHost(w) || failed, f.KeptFromClients(w):
 		return evidence.ServingNo
 	case f.OfApp(a).Serves() && !onlyKernel && !isSilent:
 		return evidence.ServingYes

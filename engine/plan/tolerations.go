@@ -38,6 +38,13 @@ func (f *Facts) staysBound(w evidence.Writer) bool {
 	return w.LooseClaim != "" && byFiles.ask(f.ofWriter(w)) != nil
 }
 
+// LostWithHost reports whether the pod counts as down because its host does. A fence by the storage spares a bound pod, so a
+// kubelet that is back says whether that pod is ready.
+func (f *Facts) LostWithHost(w evidence.Writer) bool {
+	spared := f.ProvenHostMayRun() && f.seen.StaysBound(w)
+	return f.found.Class == verdict.Lost && (!spared || !f.KubeletHealthy())
+}
+
 // EvictionLeft returns for how much longer Kubernetes alone leaves the pods on the host.
 func (f *Facts) EvictionLeft() time.Duration {
 	return KeptByKubernetes - max(f.seen.Journal.OpenFor, f.seen.Journal.Age)
